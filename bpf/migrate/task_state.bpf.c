@@ -376,10 +376,14 @@ int task_threads(struct bpf_iter__task *ctx)
 
 /* ---- mappings ---- */
 
+#define F_WRLCK_ 1
+
+enum lock_found { LOCK_NONE, LOCK_SHARED, LOCK_EXCLUSIVE };
+
 struct lock_walk {
 	void *owner;
 	struct list_head *head, *at;
-	__u64 found;
+	enum lock_found found;
 };
 
 static long find_next_lock(__u32 count, struct lock_walk *walk)
@@ -393,23 +397,32 @@ static long find_next_lock(__u32 count, struct lock_walk *walk)
 	lock = (void *)walk->at - bpf_core_field_offset(struct file_lock_core, flc_list);
 	if (BPF_CORE_READ(lock, flc_owner) != walk->owner)
 		return 0;
-	walk->found = 1;
+	walk->found = BPF_CORE_READ(lock, flc_type) == F_WRLCK_ ? LOCK_EXCLUSIVE : LOCK_SHARED;
 	return 1;
 }
 
+static __always_inline enum lock_found find_lock(struct list_head *list, void *owner)
+{
+	struct lock_walk walk = {.owner = owner, .head = list, .at = list};
+
+	bpf_loop(LIST_MAX, find_next_lock, &walk, 0);
+	return walk.found;
+}
+
 /* The owner of an flock() or OFD lock is the open file itself, and that of a POSIX lock the fd table. */
-static __always_inline __u64 has_lock(struct file *file, void *owner)
+static __always_inline __u32 lock_flags(struct task_struct *task, struct file *file, __u64 vm)
 {
 	struct file_lock_context *locks = file ? BPF_CORE_READ(file, f_inode, i_flctx) : NULL;
-	struct lock_walk walk = {.owner = owner};
+	enum lock_found flock, ofd, posix;
 
 	if (!locks || !bpf_core_type_exists(struct file_lock_core))
 		return 0;
-	walk.head = walk.at = ADDRESS(locks, flc_flock);
-	bpf_loop(LIST_MAX, find_next_lock, &walk, 0);
-	walk.head = walk.at = ADDRESS(locks, flc_posix);
-	bpf_loop(LIST_MAX, find_next_lock, &walk, 0);
-	return walk.found;
+	flock = find_lock(ADDRESS(locks, flc_flock), file);
+	ofd = find_lock(ADDRESS(locks, flc_posix), file);
+	posix = find_lock(ADDRESS(locks, flc_posix), BPF_CORE_READ(task, files));
+	if (flock == LOCK_EXCLUSIVE && !ofd && !posix && BIT(vm, VM_MAYSHARE_BIT))
+		return RANGE_FILE_LOCK | RANGE_FLOCK;
+	return (flock || ofd ? RANGE_FILE_LOCK : 0) | (posix ? RANGE_POSIX_LOCK : 0);
 }
 
 static __always_inline __u32 range_flags(__u64 vm)
@@ -439,8 +452,7 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 		return 0;
 	policy = (void *)OPTIONAL(vma, vm_policy, 0);
 	file = BPF_CORE_READ(vma, vm_file);
-	range.flags = range_flags(vm) | has_lock(file, file) * RANGE_FILE_LOCK |
-		      has_lock(file, BPF_CORE_READ(task, files)) * RANGE_POSIX_LOCK;
+	range.flags = range_flags(vm) | lock_flags(task, file, vm);
 	range.pkey = vm >> VM_PKEY_SHIFT & VM_PKEY_MASK;
 	if (range.pkey && !BIT(own_pkeys(BPF_CORE_READ(vma, vm_mm)), range.pkey))
 		range.pkey = 0;

@@ -113,6 +113,7 @@ enum task_range_flag {
 	RANGE_RANDOM = 1 << 10,
 	RANGE_FILE_LOCK = 1 << 11,  /* the mapping's open file owns an flock() or OFD lock */
 	RANGE_POSIX_LOCK = 1 << 12, /* the process holds a POSIX lock on the mapped file */
+	RANGE_FLOCK = 1 << 13,	    /* the mapping is shared, and its only lock is an exclusive flock() */
 };
 
 /* A mapping with at least one flag, a protection key or a memory policy. */

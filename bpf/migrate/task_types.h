@@ -33,6 +33,7 @@
 
 #define VM_PROTECTION	   7	      /* the same bits as PROT_READ, PROT_WRITE and PROT_EXEC */
 #define VM_SPECIAL	   0x10044400 /* the vDSO, devices and hugetlbfs */
+#define VM_MAYSHARE_BIT	   7
 #define VM_LOCKED_BIT	   13
 #define VM_SEQ_READ_BIT	   15
 #define VM_RAND_READ_BIT   16
@@ -129,6 +130,7 @@ struct mm_struct___6_18 {
 struct file_lock_core {
 	struct list_head flc_list;
 	void *flc_owner;
+	unsigned char flc_type;
 };
 struct file_lock_context {
 	struct list_head flc_flock, flc_posix;

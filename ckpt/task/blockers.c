@@ -10,7 +10,6 @@
 
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
-#include "userland/lib/kernel/procfs.h"
 
 #define KEYS_MAX 16 /* a session keyring with more keys is in use anyway */
 
@@ -90,57 +89,12 @@ static bool holds_own_keys(__s32 keyring)
 	return false;
 }
 
-/* ---- locks that only a mapping keeps ---- */
-
-struct lock_search {
-	ino_t inode;
-	bool found;
-};
-
-static void find_locked_fd(void *arg, const struct ckpt_fd *f)
-{
-	struct lock_search *search = arg;
-	_procfs_ struct procfs info = {0};
-	char name[32];
-
-	if (search->found || f->st.st_ino != search->inode)
-		return;
-	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
-	info = procfs_open(f->pid, name);
-	while (!search->found && procfs_next_line(&info))
-		search->found = strstr(info.line, " FLOCK ") || strstr(info.line, " OFDLCK ");
-}
-
-/*
- * A mapping keeps its open file, and so that file's lock, after close(). CRIU finds locks only through fds.
- */
-static void check_mapped_lock(struct check *c, pid_t pid, const struct task_range *range, ino_t *last)
-{
-	const pid_t own[] = {pid, 0};
-	struct lock_search search = {0};
-	char link[96], path[256] = "";
-	struct stat st;
-
-	snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", pid, range->start, range->end);
-	if (stat(link, &st) < 0 || st.st_ino == *last)
-		return;
-	search.inode = *last = st.st_ino;
-	fds_each(own, find_locked_fd, &search);
-	if (!search.found)
-		fds_each(c->pids, find_locked_fd, &search);
-	if (!search.found && readlink(link, path, sizeof(path) - 1) > 0)
-		check_refuse(c, pid, -1, path,
-			     "a lock that only a mapping of this file keeps cannot be migrated",
-			     "make the program keep the file open while it holds the lock");
-}
-
 /* ---- all tasks ---- */
 
 void tasks_check(struct check *c, const struct tasks *all)
 {
 	const __u32 landlock = tasks_find_landlock();
 	__s32 last_keyring = 0;
-	ino_t last_file = 0;
 	__u32 seen = 0;
 
 	for (size_t i = 0; i < all->threads; i++) {
@@ -156,10 +110,5 @@ void tasks_check(struct check *c, const struct tasks *all)
 				traits[k].record(c, t->outer_pid, -1, "", traits[k].reason, traits[k].remedy);
 		seen |= has;
 	}
-	for (size_t i = 0; i < all->ranges; i++) {
-		const struct task_thread *t = tasks_find(all, all->range[i].pid);
-
-		if (t && all->range[i].flags & RANGE_FILE_LOCK)
-			check_mapped_lock(c, t->outer_pid, &all->range[i], &last_file);
-	}
+	tasks_check_locks(c, all);
 }

@@ -32,9 +32,13 @@ static int compare_range(const struct task_range *was, const struct tasks *is, c
 	static const struct {
 		__u32 flag;
 		const char *name;
-	} required[] = {{RANGE_LOCKED, "lock (mlock)"},		 {RANGE_SEALED, "seal (mseal)"},
-			{RANGE_WIPE_ON_FORK, "MADV_WIPEONFORK"}, {RANGE_DONT_FORK, "MADV_DONTFORK"},
-			{RANGE_DONT_DUMP, "MADV_DONTDUMP"},	 {RANGE_LACKS_PKEY, "protection key"}};
+	} required[] = {{RANGE_LOCKED, "lock (mlock)"},
+			{RANGE_SEALED, "seal (mseal)"},
+			{RANGE_WIPE_ON_FORK, "MADV_WIPEONFORK"},
+			{RANGE_DONT_FORK, "MADV_DONTFORK"},
+			{RANGE_DONT_DUMP, "MADV_DONTDUMP"},
+			{RANGE_LACKS_PKEY, "protection key"},
+			{RANGE_FLOCK, "file lock"}};
 	__u32 lacks = task_range_lacks(was, is);
 
 	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++) {

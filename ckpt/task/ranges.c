@@ -1,9 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Restores the properties of mappings: advice, memory policy, protection key, lock and seal. */
+/* Restores the properties of mappings: file lock, advice, memory policy, protection key, mlock and seal. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "ckpt/task/restore.h"
+#include "userland/lib/kernel/procfs.h"
 
 #define SYSCALL_MSEAL 462 /* on all architectures; older headers lack it */
 #define NODE_BITS     64
@@ -12,6 +20,51 @@ static void keep_error(int *err, long result)
 {
 	if (result < 0)
 		*err = (int)result;
+}
+
+static long file_offset(const struct task_range *range)
+{
+	_procfs_ struct procfs maps = procfs_open(range->pid, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map))
+		if (map.start == range->start && map.end == range->end)
+			return (long)map.offset;
+	return -ENOENT;
+}
+
+/* Opens the mapped file in the process, with the process's own permissions and below its root directory. */
+static long open_mapped(struct remote *r, const struct task_range *range)
+{
+	char link[96], path[PATH_MAX] = "", root[PATH_MAX] = "";
+	struct stat st;
+	ssize_t len;
+
+	snprintf(link, sizeof(link), "/proc/%d/root", range->pid);
+	len = readlink(link, root, sizeof(root) - 1);
+	snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", range->pid, range->start, range->end);
+	if (readlink(link, path, sizeof(path) - 1) < 0 || lstat(link, &st) < 0)
+		return -errno;
+	if (len <= 1 || strncmp(path, root, (size_t)len) != 0)
+		len = 0;
+	/* The link has the mode with which the file was opened. */
+	return remote_call(r, SYS_open, remote_data(r, path + len, strlen(path + len) + 1),
+			   (st.st_mode & S_IWUSR ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK);
+}
+
+/* No fd refers to the open file of CRIU's mapping, so the mapping is replaced with one of a locked file. */
+static long map_locked(struct remote *r, const struct task_range *range)
+{
+	const long offset = file_offset(range), fd = offset < 0 ? offset : open_mapped(r, range);
+	long result;
+
+	if (fd < 0)
+		return fd;
+	result = remote_call(r, SYS_flock, fd, LOCK_EX | LOCK_NB)
+			 ?: remote_call(r, SYS_mmap, range->start, range->end - range->start,
+					range->protection, MAP_SHARED | MAP_FIXED, fd, offset);
+	remote_call(r, SYS_close, fd);
+	return result;
 }
 
 int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks)
@@ -26,6 +79,10 @@ int task_range_restore(struct remote *r, const struct task_range *was, __u32 lac
 	const unsigned long start = was->start, len = was->end - was->start;
 	int err = 0;
 
+	if (lacks & RANGE_FLOCK) {
+		keep_error(&err, map_locked(r, was));
+		lacks = task_range_lacks(was, &(struct tasks){0}); /* the new mapping has no other property */
+	}
 	for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
 		if (lacks & advice[i].flag)
 			keep_error(&err, remote_call(r, SYS_madvise, start, len, advice[i].advice));

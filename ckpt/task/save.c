@@ -26,9 +26,10 @@ static int read_tasks(struct tasks *all, const pid_t *pids)
 	struct task_readers readers;
 	int err = task_readers_load(&readers);
 
-	for (; !err && pids && *pids; pids++)
-		err = tasks_read(all, readers.threads, *pids) ?: tasks_read(all, readers.ranges, *pids);
+	for (const pid_t *p = pids; !err && p && *p; p++)
+		err = tasks_read(all, readers.threads, *p) ?: tasks_read(all, readers.ranges, *p);
 	tasks_sort(all);
+	tasks_classify_locks(all, pids);
 	return err;
 }
 
@@ -52,7 +53,7 @@ static const char *protection_in(const struct tasks *all)
 	if (all->undos)
 		return "SEM_UNDO adjustments";
 	for (size_t i = 0; i < all->ranges; i++) {
-		if (all->range[i].flags & RANGE_POSIX_LOCK)
+		if (all->range[i].flags & (RANGE_POSIX_LOCK | RANGE_FLOCK))
 			return "locks on mapped files";
 		if (all->range[i].flags & RANGE_SEALED || all->range[i].pkey)
 			return "memory seals or protection keys";
@@ -192,9 +193,8 @@ int ckpt_tasks_save(const pid_t *pids, const char *images, bool old_target, char
 	for (size_t i = 0; i < all.threads; i++)
 		if (all.thread[i].value[ATTR_OWN_FS] == 1)
 			add_directory(&all, &all.thread[i]);
-	for (size_t i = 0; i < all.ranges; i++)
-		all.range[i].flags &=
-			~(__u32)(RANGE_FILE_LOCK | RANGE_POSIX_LOCK); /* locks are restored through fds */
+	for (size_t i = 0; i < all.ranges; i++) /* the target acts only on RANGE_FLOCK */
+		all.range[i].flags &= ~(__u32)(RANGE_FILE_LOCK | RANGE_POSIX_LOCK);
 	return write_tasks(&all, images, error);
 }
 

@@ -30,6 +30,13 @@ struct tasks;
 void tasks_check(struct check *c, const struct tasks *all);
 
 /*
+ * mapped_locks.c. After tasks_classify_locks(), RANGE_FILE_LOCK marks only the locks that no fd holds, and
+ * RANGE_FLOCK those among them that ranges.c can take again. tasks_check_locks() refuses the others.
+ */
+void tasks_classify_locks(struct tasks *all, const pid_t *pids);
+void tasks_check_locks(struct check *c, const struct tasks *all);
+
+/*
  * landlock.c. tasks_find_landlock() forks at its first call. It returns the domain's bit in security_words,
  * or 0.
  */

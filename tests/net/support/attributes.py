@@ -147,6 +147,31 @@ def locks():
     return unchanged(lambda: {"own locks": held(os.getpid()), "child's locks": held(child), "stopped": stopped(), "file": kept})
 
 
+def mapped_flock():
+    """As in Java, only a mapping keeps the lock."""
+    path = "/run/attributes-perf"
+    fd = os.open(path, os.O_RDWR | os.O_CREAT)
+    os.ftruncate(fd, 2 * PAGE)
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    address = call("mmap", 0, PAGE, 3, mmap.MAP_SHARED, fd, PAGE)
+    call("madvise", address, PAGE, mmap.MADV_DONTFORK)
+    os.close(fd)
+
+    def state():
+        word = os.urandom(8)
+        ctypes.memmove(address, word, len(word))
+        with open(path, "rb") as file:
+            try:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                locked = False
+            except BlockingIOError:
+                locked = True
+            return {"locked": locked, "shared": os.pread(file.fileno(), 8, PAGE) == word}
+
+    same(state(), {"locked": True, "shared": True}, "the mapped file")
+    return unchanged(state)
+
+
 def undo():
     """Adjustments of both signs in two sets, one of them made by a thread and one near the largest value."""
     sets = [call("semget", 0, 3, 0o600) for _ in range(70)][::69]
@@ -265,7 +290,7 @@ def merged():
 
 
 def migrated():
-    return all_of(locks(), undo(), merged(), in_thread(thread), mappings(), unchanged(thread_state), process())
+    return all_of(locks(), mapped_flock(), undo(), merged(), in_thread(thread), mappings(), unchanged(thread_state), process())
 
 
 def forbidden():
@@ -303,7 +328,7 @@ def refused():
 
     def mapped_lock():
         fd = os.open("/run/attributes-flock", os.O_RDWR | os.O_CREAT)
-        fcntl.flock(fd, fcntl.LOCK_EX)
+        fcntl.flock(fd, fcntl.LOCK_SH)
         call("mmap", 0, PAGE, 1, mmap.MAP_SHARED, fd, 0)
         os.close(fd)
 

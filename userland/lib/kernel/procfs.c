@@ -41,8 +41,8 @@ bool procfs_parse_map(char *line, struct procfs_map *map)
 	int end = 0;
 
 	*map = (struct procfs_map){0};
-	if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %4s %*s %x:%x %" SCNu64 " %n", &map->start, &map->end,
-		   map->perms, &major_nr, &minor_nr, &inode, &end) != 6)
+	if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %4s %" SCNx64 " %x:%x %" SCNu64 " %n", &map->start,
+		   &map->end, map->perms, &map->offset, &major_nr, &minor_nr, &inode, &end) != 7)
 		return false;
 	map->device = major_nr << 20 | minor_nr;
 	map->inode = inode;

@@ -30,7 +30,7 @@ bool procfs_next_line(struct procfs *p);
 
 /* A line of maps, or the first line of an smaps entry. `path` points into the line. */
 struct procfs_map {
-	uint64_t start, end;
+	uint64_t start, end, offset;
 	char perms[5];	     /* for example "rw-s" */
 	unsigned int device; /* major << 20 | minor */
 	ino_t inode;

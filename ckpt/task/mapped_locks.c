@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds the flock() and OFD locks that only a mapping keeps. A mapping keeps its open file, and so that
+ * file's lock, after close(), but CRIU finds locks only through fds. Java locks its hsperfdata file in this way.
+ */
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/task/state.h"
+#include "ckpt/task/tasks.h"
+#include "userland/lib/kernel/procfs.h"
+
+struct lock_search {
+	ino_t inode;
+	bool found;
+};
+
+static void find_locked_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct lock_search *search = arg;
+	_procfs_ struct procfs info = {0};
+	char name[32];
+
+	if (search->found || f->st.st_ino != search->inode)
+		return;
+	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
+	info = procfs_open(f->pid, name);
+	while (!search->found && procfs_next_line(&info))
+		search->found = strstr(info.line, " FLOCK ") || strstr(info.line, " OFDLCK ");
+}
+
+static bool has_locked_fd(const pid_t *pids, pid_t likely, ino_t inode)
+{
+	struct lock_search search = {.inode = inode};
+
+	fds_each((const pid_t[]){likely, 0}, find_locked_fd, &search);
+	if (!search.found)
+		fds_each(pids, find_locked_fd, &search);
+	return search.found;
+}
+
+/* Returns the host PID of the range's process if the range has a file lock, and otherwise 0. */
+static pid_t locked_link(const struct tasks *all, const struct task_range *range, char link[96])
+{
+	const struct task_thread *t = range->flags & RANGE_FILE_LOCK ? tasks_find(all, range->pid) : NULL;
+
+	if (t)
+		snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", t->outer_pid, range->start, range->end);
+	return t ? t->outer_pid : 0;
+}
+
+/* Each restored mapping would get its own open file, and only the first of those could take the lock. */
+static bool is_mapped_twice(const struct tasks *all, const struct task_range *range, ino_t inode)
+{
+	char link[96];
+	struct stat st;
+
+	for (const struct task_range *other = all->range; other < all->range + all->ranges; other++)
+		if (other != range && locked_link(all, other, link) && stat(link, &st) == 0 &&
+		    st.st_ino == inode)
+			return true;
+	return false;
+}
+
+void tasks_classify_locks(struct tasks *all, const pid_t *pids)
+{
+	bool by_fd = false;
+	ino_t last = 0;
+
+	for (struct task_range *range = all->range; range < all->range + all->ranges; range++) {
+		char link[96];
+		pid_t pid = locked_link(all, range, link);
+		struct stat st;
+
+		if (!pid)
+			continue;
+		if (stat(link, &st) < 0) { /* it has just been unmapped */
+			range->flags &= ~(__u32)(RANGE_FILE_LOCK | RANGE_FLOCK);
+			continue;
+		}
+		if (st.st_ino != last)
+			by_fd = has_locked_fd(pids, pid, st.st_ino);
+		last = st.st_ino;
+		if (by_fd)
+			range->flags &= ~(__u32)(RANGE_FILE_LOCK | RANGE_FLOCK);
+		else if (range->flags & RANGE_FLOCK && (!st.st_nlink || is_mapped_twice(all, range, last)))
+			range->flags &= ~(__u32)RANGE_FLOCK;
+	}
+}
+
+void tasks_check_locks(struct check *c, const struct tasks *all)
+{
+	char link[96], path[256], last[sizeof(path)] = "";
+
+	for (const struct task_range *range = all->range; range < all->range + all->ranges; range++) {
+		pid_t pid = range->flags & RANGE_FLOCK ? 0 : locked_link(all, range, link);
+
+		memset(path, 0, sizeof(path));
+		if (!pid || readlink(link, path, sizeof(path) - 1) <= 0 || strcmp(path, last) == 0)
+			continue;
+		memcpy(last, path, sizeof(last));
+		check_refuse(c, pid, -1, path,
+			     "a lock that only a mapping of this file keeps cannot be migrated",
+			     "make the program keep the file open while it holds the lock");
+	}
+}

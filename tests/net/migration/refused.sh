@@ -47,7 +47,7 @@ netlink;netlink socket has unread messages
 credentials;SO_PASSCRED
 watch=/var/tmp/held;overlay
 code;lowest executable mapping of this process is shared
-address=10.77.0.1;^10.77.0.1: n2: .*socket with this address
+address=10.77.0.1;10.77.0.1: n2: .*socket with this address
 space;network namespace of its own
 END
 

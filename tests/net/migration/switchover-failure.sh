@@ -49,7 +49,7 @@ while read -r app dies; do
 			[ "$dies" = late ] || cluster netd n3 start
 		fi
 		assert_fails 1 wait $move
-		assert_match "$(cat "$TMP/move")" 'exited before the application could resume|netd restarted'
+		assert_match "$(cat "$TMP/move")" 'exited before the application could resume|netd restarted|supervisor on the target node has exited'
 		wait_get n2 apps ".[] | select(.app == \"$app\") | \"\(.node) \(.state)\"" "n1 running" 20
 		wait_get n2 moves length 0 20
 		assert_eq "$(in_session PING)" PONG

@@ -63,8 +63,8 @@ reconnect()
 }
 
 # Tell the supervisor of application $2 on node $1 that the home supervisor is gone, as netd would.
-# Otherwise it waits for 30 s.
-nobody_there() { call "$1" "$2" stdio >/dev/null; }
+# Otherwise it waits for 30 s, unless it knows that the exit status has arrived and has exited already.
+nobody_there() { call "$1" "$2" stdio >/dev/null 2>&1 || :; }
 nothing_on() { [ -z "$(left "$1")" ]; }
 left() { on "$1" sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null' || :; }
 

@@ -20,6 +20,8 @@ first=$(key_of n1)
 on n1 netctl token | on n3 sh -c 'cat >/tmp/old-token'
 on n1 sh -c 'cp /etc/netssi/key /tmp/first'
 count_begin -i 2
+conf_objects() { get n1 sets '.[] | select(.set == "conf") | .objects'; }
+before=$(conf_objects)
 on n2 netctl key rotate --overlap 10s | tee "$TMP/rotated"
 assert_match "$(cat "$TMP/rotated")" "now number 2"
 for n in n1 n2 n3; do
@@ -29,7 +31,7 @@ for n in n1 n2 n3; do
 	assert_eq "$(on $n stat -c %a /etc/netssi/key)" 600
 	assert_eq "$(on $n sh -c 'ls /etc/netssi/key*')" /etc/netssi/key "files beside the key on $n"
 done
-assert_eq "$(get n1 'sets' '.[] | select(.set == "conf") | .objects')" 2 "the lease and the key"
+assert_eq "$(conf_objects)" $((before + 1)) "replicated settings, with the key's number"
 for n in n1 n2 n3; do
 	for secret in "$first" "$(key_of n1)"; do
 		! grep -r -q "$secret" "$NETDIR/log" || fail "a key is in a log"

@@ -115,11 +115,9 @@ static struct place *receiver(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
 
-	if (p && p->is.place == END_HERE) /* the entry matters only for learn_sender() */
-		return NULL;
 	if (p && p->is.place == END_GONE)
 		return loop_now() - p->used_ms > NOBODY_MS ? NULL : p;
-	if (p)
+	if (p && p->is.place != END_HERE)
 		p->used_ms = loop_now();
 	return p;
 }

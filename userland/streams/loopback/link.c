@@ -65,12 +65,15 @@ static struct link *link_to(const char *node)
 	return l;
 }
 
+/* A stream that never came up has sent nothing, so the next one sends its datagrams. */
 static void hang_up(struct link *l)
 {
+	if (l->wire.up || l->out_at)
+		l->out_at = l->out_len = 0;
 	tunnel_end(l->node);
 	l->joined = false;
 	wire_end(&l->wire);
-	l->in_len = l->out_at = l->out_len = 0;
+	l->in_len = 0;
 }
 
 /*
@@ -121,6 +124,8 @@ static void on_netd_reply(void *of, uint32_t events)
 			adopt_stream(l, fd, true);
 		break;
 	case ASK_NO_SUCH:
+		if (l && l->wire.watch.fd < 0)
+			l->out_len = 0;
 		upkeep_node_ended(a->is.node);
 		break;
 	}

@@ -3,6 +3,7 @@
  * Finds the flock() and OFD locks that only a mapping keeps. A mapping keeps its open file, and so that
  * file's lock, after close(), but CRIU finds locks only through fds. Java locks its hsperfdata file in this way.
  */
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,9 +12,15 @@
 #include "userland/lib/kernel/procfs.h"
 
 struct lock_search {
-	ino_t inode;
+	const struct stat *file;
+	bool flock_only;
 	bool found;
 };
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+	return a->st_ino == b->st_ino && a->st_dev == b->st_dev;
+}
 
 static void find_locked_fd(void *arg, const struct ckpt_fd *f)
 {
@@ -21,18 +28,17 @@ static void find_locked_fd(void *arg, const struct ckpt_fd *f)
 	_procfs_ struct procfs info = {0};
 	char name[32];
 
-	if (search->found || f->st.st_ino != search->inode)
+	if (search->found || !is_same_file(&f->st, search->file))
 		return;
 	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
 	info = procfs_open(f->pid, name);
 	while (!search->found && procfs_next_line(&info))
-		search->found = strstr(info.line, " FLOCK ") || strstr(info.line, " OFDLCK ");
+		search->found = strstr(info.line, " FLOCK ") ||
+				(!search->flock_only && strstr(info.line, " OFDLCK "));
 }
 
-static bool has_locked_fd(const pid_t *pids, pid_t likely, ino_t inode)
+static bool has_locked_fd(const pid_t *pids, pid_t likely, struct lock_search search)
 {
-	struct lock_search search = {.inode = inode};
-
 	fds_each((const pid_t[]){likely, 0}, find_locked_fd, &search);
 	if (!search.found)
 		fds_each(pids, find_locked_fd, &search);
@@ -50,14 +56,14 @@ static pid_t locked_link(const struct tasks *all, const struct task_range *range
 }
 
 /* Each restored mapping would get its own open file, and only the first of those could take the lock. */
-static bool is_mapped_twice(const struct tasks *all, const struct task_range *range, ino_t inode)
+static bool is_mapped_twice(const struct tasks *all, const struct task_range *range, const struct stat *file)
 {
 	char link[96];
 	struct stat st;
 
 	for (const struct task_range *other = all->range; other < all->range + all->ranges; other++)
 		if (other != range && locked_link(all, other, link) && stat(link, &st) == 0 &&
-		    st.st_ino == inode)
+		    is_same_file(&st, file))
 			return true;
 	return false;
 }
@@ -65,7 +71,7 @@ static bool is_mapped_twice(const struct tasks *all, const struct task_range *ra
 void tasks_classify_locks(struct tasks *all, const pid_t *pids)
 {
 	bool by_fd = false;
-	ino_t last = 0;
+	struct stat last = {0};
 
 	for (struct task_range *range = all->range; range < all->range + all->ranges; range++) {
 		char link[96];
@@ -74,16 +80,17 @@ void tasks_classify_locks(struct tasks *all, const pid_t *pids)
 
 		if (!pid)
 			continue;
-		if (stat(link, &st) < 0) { /* it has just been unmapped */
-			range->flags &= ~(__u32)(RANGE_FILE_LOCK | RANGE_FLOCK);
+		if (stat(link, &st) < 0) { /* ENOENT means that it has just been unmapped */
+			range->flags &= ~(__u32)(RANGE_FLOCK | (errno == ENOENT ? RANGE_FILE_LOCK : 0));
 			continue;
 		}
-		if (st.st_ino != last)
-			by_fd = has_locked_fd(pids, pid, st.st_ino);
-		last = st.st_ino;
+		if (!is_same_file(&st, &last) || range->flags & RANGE_FLOCK)
+			by_fd = has_locked_fd(pids, pid,
+					      (struct lock_search){&st, range->flags & RANGE_FLOCK});
+		last = st;
 		if (by_fd)
 			range->flags &= ~(__u32)(RANGE_FILE_LOCK | RANGE_FLOCK);
-		else if (range->flags & RANGE_FLOCK && (!st.st_nlink || is_mapped_twice(all, range, last)))
+		else if (range->flags & RANGE_FLOCK && (!st.st_nlink || is_mapped_twice(all, range, &st)))
 			range->flags &= ~(__u32)RANGE_FLOCK;
 	}
 }

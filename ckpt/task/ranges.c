@@ -48,7 +48,7 @@ static long open_mapped(struct remote *r, const struct task_range *range)
 	if (len <= 1 || strncmp(path, root, (size_t)len) != 0)
 		len = 0;
 	/* The link has the mode with which the file was opened. */
-	return remote_call(r, SYS_open, remote_data(r, path + len, strlen(path + len) + 1),
+	return remote_call(r, SYS_openat, AT_FDCWD, remote_data(r, path + len, strlen(path + len) + 1),
 			   (st.st_mode & S_IWUSR ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK);
 }
 

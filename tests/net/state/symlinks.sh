@@ -52,7 +52,7 @@ done
 on n1 mv /var/log/alice/d/log /var/log/alice/d/there
 wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "new n1 running, old n1 running"
 
-criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; cluster netd "$1" stop; cluster netd "$1" start; wait_get n1 nodes '[.[] | select(.state == "up")] | length' 2 20; }
+criu_is() { on "$1" sh -c "echo 'criu = $2' >/etc/netssi/netd.conf"; restart_netd "$1"; }
 step "CRIU does not follow a symlink when it relinks a file that was unlinked after the check"
 # A CRIU wrapper that tells the application when the dump starts.
 for n in n1 n2; do

@@ -19,9 +19,9 @@ cp "$TEST_TOP/tests/net/support/images/client.py" "$SHARE"
 REGISTRY=127.0.0.1:5000
 
 step "start the registry"
-# Guests start the packages' own services, and lack the device nodes that load modules on demand.
+# Guests start the packages' own services.
 for node in n1 n2; do
-	on $node sh -c '[ ! -d /run/systemd/system ] || { modprobe loop; systemctl stop docker-registry postgresql "postgresql@*"; }'
+	on $node sh -c '[ ! -d /run/systemd/system ] || systemctl stop docker-registry postgresql "postgresql@*"'
 done
 perl -e 'print "user:", crypt("secret", q($2b$04$abcdefghijklmnopqrstuu)), "\n"' >"$SHARE/htpasswd"
 cat >"$SHARE/registry.yml" <<END

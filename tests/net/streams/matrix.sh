@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # Verifies local connections of every kind and in every state while their ends migrate at random. Set SEED=N
 # to choose the sequence. Messages are numbered in both directions, and none may be lost, duplicated or
-# reordered. The only exception is that UDP datagrams may be reordered when both ends migrate
-# simultaneously.
+# reordered. The only exception is that UDP datagrams may be reordered, because those that the previous node
+# has queued can arrive after later ones.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 SEED=${SEED:-1}
 ROUNDS=${ROUNDS:-24}
@@ -14,7 +14,6 @@ tmpdir
 
 # `end KIND NAME serve|call`: write numbered messages and check the received ones. Files named
 # /share/NAME.ROLE.FLAG control it:
-#   .both   both ends have migrated simultaneously
 #   .quiet  do not write
 #   .deaf   do not read
 #   .stop   shut down writing and read to EOF
@@ -155,9 +154,9 @@ def messages():
 
 early = set()
 def is_next(m):
-    """Check the order. After simultaneous migrations, UDP may deliver any of the 20 datagrams in flight."""
+    """Check the order. UDP may deliver any of the 20 datagrams in flight."""
     n = struct.unpack_from(">Q", m)[0]
-    if kind != "udp" or not told(".both"):
+    if kind != "udp":
         return not early and m == message(came)
     if m != message(n) or n in early or not came <= n < came + 20:
         return False
@@ -266,8 +265,6 @@ for ((round = 1; round <= ROUNDS; round++)); do
 		echo "$what"
 		case $who in
 		both)
-			flag serve.both
-			flag call.both
 			move serve $to2 &
 			other=$!
 			move call $to

@@ -38,6 +38,7 @@ class Node:
         self.socket = f"/proc/{self.process.pid}/root/run/netssi/streams.sock"
         while not os.path.exists(self.socket):
             time.sleep(0.01)
+        self.ask(STAYS)  # the reply comes when the BPF maps are loaded
 
     def ask(self, op, fds=(), inode=0, node=b"", app=b"many"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s:
@@ -69,7 +70,7 @@ class Node:
     def maps(self):
         of = f"/proc/{self.process.pid}"
         for fd in os.listdir(of + "/fd"):
-            if os.readlink(f"{of}/fd/{fd}").endswith("bpf-map"):
+            if os.path.realpath(f"{of}/fd/{fd}").endswith("bpf-map"):  # the fd may have been closed
                 with open(f"{of}/fdinfo/{fd}") as f:
                     yield next(int(line.split()[1]) for line in f if line.startswith("memlock"))
 

@@ -284,6 +284,20 @@ int64_t datagrams_turn(int64_t now_ms)
 	return arrivals_end_ms && arrivals_end_ms < next_ms ? arrivals_end_ms : next_ms;
 }
 
+static void note_if_remote(struct place *p, void *any)
+{
+	*(bool *)any |= p->is.place != END_HERE;
+}
+
+bool datagrams_any_remote(void)
+{
+	bool any = places_count() && !arrivals_end_ms;
+
+	if (arrivals_end_ms)
+		places_each(note_if_remote, &any);
+	return any;
+}
+
 static void forget_if_on_node(struct place *p, void *node)
 {
 	if (p->is.place == END_ELSEWHERE && strcmp(p->is.node, node) == 0)

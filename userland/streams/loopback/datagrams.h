@@ -19,6 +19,8 @@ void datagrams_release(struct place *p);
 void datagrams_found(const struct port_answer *a);
 /* Expire unused socket locations. The main loop calls this; it returns the time of the next call. */
 int64_t datagrams_turn(int64_t now_ms);
+/* Return true if a known socket is on another node or is migrating. */
+bool datagrams_any_remote(void);
 /* Forget the sockets on a node that has failed or left the cluster. */
 void datagrams_node_ended(const char *node);
 

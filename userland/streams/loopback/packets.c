@@ -229,7 +229,7 @@ int packets_begin(void)
 /* True if no local program has, or could open, a loopback connection to another node. */
 static bool is_all_local(void)
 {
-	return !split_taken() && !places_count() && !away_apps_any() && !requests_away &&
+	return !split_taken() && !datagrams_any_remote() && !away_apps_any() && !requests_away &&
 	       outlives_ms == INT64_MAX;
 }
 

@@ -288,6 +288,8 @@ struct secure_conn *secure_connect(struct secure *s, const struct secure_connect
 		s->identity(s->arg, c->identity);
 	if (!early && !s->insecure)
 		c->early = secure_tls_client(c, p->key);
+	uv_update_time(
+		c->timer.loop); /* the caller may have blocked, as a join does to load the TIPC module */
 	uv_timer_start(&c->timer, c->early ? on_early_failure : secure_on_timeout,
 		       c->early	       ? 0
 		       : p->timeout_ms ? p->timeout_ms

@@ -169,6 +169,8 @@ void move_localhost_free(struct move_localhost *l)
 
 /* ---- starting ssi-streams ---- */
 
+#define READY_TRIES 4
+
 static bool await_streams(struct move_source *s, uint32_t node)
 {
 	return s->streams && steps_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
@@ -192,8 +194,9 @@ static bool await_here(void *arg)
 }
 
 /*
- * In the mode auto, an application without local connections can migrate without ssi-streams. In the mode
- * follow, the target may be an older release, which rejects the request but starts ssi-streams later.
+ * In the mode auto, an application without local connections can migrate without ssi-streams. Others wait
+ * longer, because ssi-streams may still be loading its BPF programs on a busy node. In the mode follow, the
+ * target may be an older release, which rejects the request but starts ssi-streams later.
  */
 static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 {
@@ -201,16 +204,20 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 	if (status < 0)
 		return STEP_FAILS;
-	if (localhost_mode(s->netd) == STREAMS_AUTO) {
-		log_warn("migration of %s: cannot relay local connections: %s", s->app,
-			 answer_why(status, error));
-		s->streams = false;
-	}
+	if (localhost_mode(s->netd) != STREAMS_AUTO)
+		return STEP_CONTINUES;
+	if (json_array_size(json_object_get(s->checked, "parted")))
+		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
+	log_warn("migration of %s: cannot relay local connections: %s", s->app, answer_why(status, error));
+	s->streams = false;
 	return STEP_CONTINUES;
 }
 
-const struct step source_streams_there = {.begin = await_there, .failed = on_streams_failed};
-const struct step source_streams_here = {.begin = await_here, .failed = on_streams_failed};
+const struct step source_streams_there = {.begin = await_there,
+					  .failed = on_streams_failed,
+					  .what = "cannot relay local connections on the target"};
+const struct step source_streams_here = {
+	.begin = await_here, .failed = on_streams_failed, .what = "cannot relay local connections"};
 
 /* ---- notes ---- */
 

@@ -29,7 +29,7 @@
 #include "userland/lib/proto/handoff.h"
 #include "userland/lib/proto/streams.h"
 
-#define PATIENCE_S 120
+#define PATIENCE_S 600 /* on a debug kernel, ssi-streams takes minutes to load its BPF programs */
 #define BEYOND	   (3 * SSI_CARRIER_WINDOW) /* more than can be in flight */
 #define ENDS	   4
 

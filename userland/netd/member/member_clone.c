@@ -210,6 +210,17 @@ static bool has_reappeared(const struct twin *t, uint64_t instance)
 	return instance == t->former && member_now_ms() - t->changed_ms > RETURN_MS;
 }
 
+/*
+ * A joining node accepts its first links before it knows their nodes, and so does not record their instances.
+ * A link is opened again after a refusal, but a stream is not.
+ */
+static bool is_first_stream(const struct twin *t, json_t *hello)
+{
+	const char *purpose = json_string_value(json_object_get(hello, "purpose"));
+
+	return !t->instance && purpose && strcmp(purpose, "stream") == 0;
+}
+
 bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello)
 {
 	uint64_t raft_id = member_hex_field(hello, "raft_id"), instance = member_hex_field(hello, "instance");
@@ -234,7 +245,7 @@ bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello
 		return true;
 	}
 	connected = peers_linked(m->peers, info->number) || member_raft_linked(m, raft_id);
-	if (!connected || is_from_node_address(info, c)) {
+	if (!connected || is_from_node_address(info, c) || is_first_stream(t, hello)) {
 		accept_instance(t, instance);
 		if (!is_from_node_address(info, c))
 			probe_address(t, info, c, instance);

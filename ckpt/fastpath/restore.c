@@ -45,8 +45,6 @@ void fastpath_restore_prepare(struct fastpath_sockets expected)
 	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY};
 	size_t room = fastpath_make_room((size_t)expected.ipv4 + expected.ipv6);
 
-	/* The source does not wait long for a busy target. */
-	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority);
 	for (int ipv6 = 0; ipv6 < 2; ipv6++) {
 		struct spare *s = &spare[ipv6];
 		size_t n = ipv6 ? expected.ipv6 : expected.ipv4;
@@ -57,6 +55,8 @@ void fastpath_restore_prepare(struct fastpath_sockets expected)
 		while (s->fd && s->n < n && (s->fd[s->n] = builder_new_socket(ipv6)) >= 0)
 			s->n++;
 	}
+	/* The source waits for these sockets. Everything from here on is part of the downtime. */
+	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority);
 }
 
 static void close_spare(struct spare *s, size_t keep)

@@ -17,7 +17,6 @@
 
 #define MOVE_CHECK_MS	60000  /* the supervisor inspects every open file */
 #define MOVE_PEER_MS	15000  /* small requests to the other node */
-#define MOVE_AWAIT_MS	2000   /* for the target's CRIU to become ready for the images */
 #define MOVE_APPLIED_MS 5000   /* for a log entry to be applied on both nodes */
 #define MOVE_BULK_MS	600000 /* dump, transfer, restore */
 /*

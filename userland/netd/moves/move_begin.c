@@ -486,25 +486,22 @@ static bool stream(void *arg)
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
 
-/* Opening the stream starts CRIU on the target. Give it time to get ready. */
+/*
+ * Opening the stream starts CRIU on the target. A busy target can need seconds for that, which must not
+ * become downtime, so only the pause timeout ends this wait.
+ */
 static bool await(void *arg)
 {
 	struct move_source *s = arg;
 
 	if (!s->awaits)
 		return false;
+	pause_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
 	return steps_peer(&s->steps, s->dst, "move-await",
-			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
+			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_ROUND_MS);
 }
 
-static enum step_failure on_await_failed(void *arg, int status, json_t *error)
-{
-	(void)arg;
-	(void)error;
-	return status == -ETIMEDOUT ? STEP_CONTINUES : STEP_FAILS; /* a timeout only lengthens the downtime */
-}
-
-const struct step source_await = {.begin = await, .failed = on_await_failed};
+const struct step source_await = {.begin = await};
 
 /* ---- entry points ---- */
 

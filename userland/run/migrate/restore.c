@@ -213,6 +213,12 @@ static void begin_restore(void)
 			     *error ? error : strerror(-err));
 }
 
+/* The source freezes the application only after this report. */
+static void report_restorer(void)
+{
+	supervisor_event(json_pack("{ss}", "kind", "restorer"));
+}
+
 static void criu_is_ready(void)
 {
 	if (migration.phase == TARGET_STARTS_WITH_IMAGES) {
@@ -220,7 +226,7 @@ static void criu_is_ready(void)
 		return;
 	}
 	migrate_set_phase(TARGET_STARTED);
-	supervisor_event(json_pack("{ss}", "kind", "restorer"));
+	report_restorer();
 }
 
 static const char *restore_remedy(const char *error)
@@ -323,6 +329,7 @@ static void on_restore_exit(void)
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
 		if (migration.terms.without_init)
 			space_close(&run.space); /* the old ssi-init would conflict with the new one */
+		report_restorer();
 	} else {
 		migrate_restore_undone();
 		migrate_answer_error("try again", "CRIU exited unexpectedly");

@@ -287,8 +287,8 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 }
 
 /*
- * This can take seconds on a busy node, so the receiver must be running already: the source does not wait that
- * long, and a stream that nobody reads times out.
+ * This can take seconds on a busy node, so the receiver must be running already: a source of release 0.1 waits
+ * only 2 s, and a stream that nobody reads times out.
  */
 static void start_criu_ahead(json_t *args)
 {

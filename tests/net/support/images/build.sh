@@ -97,15 +97,17 @@ image_nginx()
 		--config.cmd nginx --config.cmd -g --config.cmd 'daemon off;'
 }
 
-# Needs the layer postgresql. PostgreSQL refuses to run as root.
+# Needs the layer postgresql. PostgreSQL refuses to run as root, so with SERVER_UID=0 a library reports UID 999.
 image_postgres()
 {
 	local home=("$LAYER"/usr/lib/postgresql/*)
 	root_begin "$1/root" "${home[0]}"/bin/{postgres,initdb} "${home[0]}"/lib/{plpgsql,dict_snowball}.so
 	mkdir -p "$1/root/usr/share/zoneinfo"
 	cp -a "$LAYER/usr/share/postgresql" "$1/root/usr/share"
+	cc -shared -fPIC -nostdlib -o "$1/root/usr/user.so" -xc - <<<'int getuid(void) { return 999; } int geteuid(void) { return 999; }'
 	# shellcheck disable=SC2016
-	root_entrypoint "$1/root" '[ -s $PGDATA/PG_VERSION ] || { initdb -N -A trust -U postgres; echo host all all all trust >>$PGDATA/pg_hba.conf; }'
+	root_entrypoint "$1/root" 'mkdir -p $PGDATA; chown 999 $PGDATA' '[ $uid != 0 ] || export LD_PRELOAD=/usr/user.so' \
+		'[ -s $PGDATA/PG_VERSION ] || { initdb -N -A trust -U postgres --wal-segsize 1; echo host all all all trust >>$PGDATA/pg_hba.conf; }'
 	root_pack "$1/root" "$1/layout:postgres" --config.entrypoint entrypoint --config.volume /data \
 		--config.env "PATH=${home[0]#"$LAYER"}/bin:/bin" --config.env PGDATA=/data/db --config.stopsignal SIGINT \
 		--config.cmd postgres --config.cmd -h --config.cmd '*' --config.cmd -k --config.cmd /var/run \

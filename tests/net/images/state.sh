@@ -23,7 +23,7 @@ for node in n1 n2 n3; do
 	on $node mount -t tmpfs -o mode=755 srv /srv # the nodes' own overlay cannot have watches
 done
 on n1 mkdir /srv/state
-on n1 ssi-run --detach --image $IMAGES:state --data /srv/state:/var/run/volume
+on n1 ssi-run --detach --image $IMAGES:state --data /srv/state:/var/run/volume 300
 wait_for "the start" 10 logged state ready
 for node in n2 n3 n1; do
 	migrate state $node
@@ -32,6 +32,13 @@ for node in n2 n3 n1; do
 	assert_eq "$(on n1 netctl logs state | grep FAILED || :)" ""
 done
 stop state
+
+step "too many watches are refused"
+on n1 mkdir /srv/watches
+on n1 ssi-run --detach --name watches --image $IMAGES:state --data /srv/watches:/var/run/volume 1000
+wait_for "the start" 10 logged watches ready
+assert_match "$(refusal watches)" "inotify watches .*hundreds of its files; put the watched files into a volume"
+stop watches
 
 step "a deleted file of the image and a missing --mount are refused"
 start deleted sh -c 'exec 3</www/index.html; rm /www/index.html; echo ready; exec sleep 1d'
@@ -61,6 +68,30 @@ on n2 sh -c 'umount /var/lib/netssi/layers; echo "192.0.2.7 only-on-n2" >>/etc/h
 migrate hosts n2
 assert inside hosts grep -q only-on-n2 /etc/hosts
 stop hosts KILL
+
+step "a target whose kernel lacks EROFS and OverlayFS is refused"
+start modules sleep 1d
+runs_on modules n1
+: >"$TMP/trace"
+on n2 strace -f -p "$(on n2 pgrep -x netd)" -e trace=fsopen -e inject=fsopen:error=ENODEV 2>"$TMP/trace" &
+wait_for "strace attaches" 30 grep -q attached "$TMP/trace"
+assert_match "$(refusal modules)" "lacks the erofs file system.*; install or allow that kernel module.*lacks the overlay file system"
+on n2 pkill -x strace
+stop modules KILL
+
+step "libnetssi notifies the program of a migration"
+root_begin "$SHARE/root" /usr/bin/true
+on n1 sh -c 'gcc -D_GNU_SOURCE -o /share/root/bin/visitor -xc - $(pkg-config --cflags --libs libnetssi)
+	cp -L $(ldd /share/root/bin/visitor | grep -o "/[^ ]*" | grep -v ld-linux) /share/root/usr/lib/x86_64-linux-gnu' <"$TEST_TOP/docs/examples/visitor.c"
+root_pack "$SHARE/root" "$SHARE/layout:visitor"
+on n1 ssi-run --detach --image $IMAGES:visitor visitor 7777
+wait_for "the start" 10 logged visitor 'here, on n1'
+for node in n2 n1; do
+	migrate visitor $node
+	wait_for "the notification" 10 logged visitor "^moved to $node"
+	assert logged visitor "^about to move to $node"
+done
+stop visitor KILL
 
 step "sd_notify() reaches the service manager from another node"
 root_begin "$SHARE/root" /usr/bin/socat

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Creates state in an image's root, and verifies it at each SIGUSR1. It prints "ready", and then "FAILED"
- * lines and "checked on HOST". /run/volume must be a volume, and /var/run a symlink to /run.
+ * lines and "checked on HOST". /run/volume must be a volume, and /var/run a symlink to /run. An
+ * argument gives a number of further files to watch.
  */
 #include <fcntl.h>
 #include <pty.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/inotify.h>
@@ -73,6 +75,20 @@ static void set_up(void)
 	CHECK(write(fifo, "f", 1) == 1);
 }
 
+/* With `again`, the order is reversed, so that only surviving watches get their former numbers. */
+static void watch_further_files(int n, bool again)
+{
+	char path[32];
+
+	for (int k = 0; k < n; k++) {
+		int i = again ? n - 1 - k : k;
+
+		snprintf(path, sizeof(path), "/made/watched-%d", i);
+		close(create(path));
+		CHECK(inotify_add_watch(inotify, path, IN_CLOSE_WRITE) == watch[COUNT(watched) - 1] + 1 + i);
+	}
+}
+
 static void check_watches(void)
 {
 	union {
@@ -110,8 +126,9 @@ static void check(void)
 }
 
 /* Only the first write through a mapping changes the file's ctime, which pre-copy must not rely on. */
-int main(void)
+int main(int argc, char **argv)
 {
+	const int further = argc > 1 ? atoi(argv[1]) : 0;
 	const struct timespec pause = {.tv_nsec = 2000000};
 	unsigned int lost = 0;
 	sigset_t usr1;
@@ -121,6 +138,7 @@ int main(void)
 	sigprocmask(SIG_BLOCK, &usr1, NULL);
 	setlinebuf(stdout);
 	set_up();
+	watch_further_files(further, false);
 	puts("ready");
 	for (unsigned int n = 0;; n++) {
 		for (size_t i = 0; i < COUNT(mapped); i++)
@@ -128,6 +146,7 @@ int main(void)
 		if (sigtimedwait(&usr1, NULL, &pause) != SIGUSR1)
 			continue;
 		CHECK(lost == 0);
+		watch_further_files(further, true);
 		check();
 	}
 }

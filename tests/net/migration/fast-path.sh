@@ -70,6 +70,10 @@ ask describe >"$TMP/before"
 step "a target on which the hooks do not work gets the connections from CRIU"
 on n2 touch /run/no-hooks
 assert_match "$(fastpath_check n2)" warn
+if [ "$N" -ge 1000 ]; then # the first estimate assumes the fast path, so only the second one exceeds this limit
+	assert_fails 1 on n1 netctl migrate crowd n2 --max-pause "$(get n1 "migrate crowd n2 --dry-run" '.[0].estimated_ms * 1.5 | ceil')ms" 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" 'refused by --max-pause: .*the largest part is connections'
+fi
 migrate 0
 assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
 unchanged

@@ -13,6 +13,7 @@
 
 #include <fstream>
 #include <thread>
+#include <vector>
 
 extern "C" {
 #include "ckpt/fastpath/build.h"
@@ -136,4 +137,40 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 	EXPECT_EQ(0, fastpath_restore_check(error)) << error;
 	EXPECT_TRUE(is_connected_to(":1111"));
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
+}
+
+/* Compares this process with an image in which `pid` has this many hidden sockets. */
+static int verify_hidden(pid_t pid, int sockets, char error[CKPT_ERROR_MAX])
+{
+	const fastpath_connection c = connection_to(2000);
+	const pid_t pids[] = {getpid(), 0};
+	char dir[] = "/tmp/fastpath-XXXXXX";
+	const std::string path = mkdtemp(dir);
+	const fastpath_profile profile = {};
+	std::vector<fastpath_fd> fds;
+	fastpath_image image = {};
+	int result;
+
+	for (int fd = 0; fd < sockets; fd++)
+		fds.push_back({pid, fd, 0, 0});
+	memcpy(image.header.magic, FASTPATH_MAGIC, sizeof(image.header.magic));
+	image.header.count[FASTPATH_PROFILE] = image.header.count[FASTPATH_CONNECTION] = 1;
+	image.header.count[FASTPATH_FD] = fds.size();
+	image.profile = &profile;
+	image.connection = &c;
+	image.fd = fds.data();
+	image.byte = "";
+	result = fastpath_image_write(&image, dir) ?: fastpath_verify(pids, dir, error);
+	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
+	return result;
+}
+
+TEST(FastpathVerify, CountsHiddenSockets)
+{
+	char error[CKPT_ERROR_MAX] = "";
+
+	EXPECT_EQ(2, verify_hidden(getpid(), 2, error)) << error;
+	EXPECT_EQ(-EXDEV, verify_hidden(getpid() + 1, 2, error)) << "a process is missing";
+	EXPECT_EQ(-EXDEV, verify_hidden(getpid(), 5000, error)) << "the process lacks the fds";
+	EXPECT_STREQ("5000 of 5000 TCP sockets would lose their connections", error);
 }

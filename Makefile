@@ -76,7 +76,7 @@ help:
 	@echo 'make                 build everything'
 	@echo 'sudo make demo       live-migrate a server behind a virtual IP, in VMs (KEEP=1 leaves them running)'
 	@echo 'sudo make check      run lint and the standard tests of every suite (about 12 minutes)'
-	@echo 'sudo make check-full run check and the long tests (hours); SEED=N SCHEDULES=N control the simulation'
+	@echo 'sudo make check-full run check and the long tests (hours); RESUME=1 continues after an interruption or a failure'
 	@echo 'make check-unit      run the unit tests (seconds)'
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
@@ -317,10 +317,12 @@ check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 	$(need_root)
 	@$(RUN) lint scripts/lint unit $(UNIT_TESTS) fuzz tests/fuzz/run.sh net $(NET_TESTS) vm $(VM_TESTS)
 # Run `check`, then repeat some tests at full size and run the long ones. With TESTS="a b", run only those
-# tests and skip `check`.
+# tests and skip `check`. With RESUME=1, omit the long tests that have passed since the last run without it.
+PASSED = $(O)/check-full.passed
 check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(RELEASES:%=$(O)/%/built)
 	$(need_root)
-	@FULL=1 $(RUN) unit $(call pick,$(FULL_UNIT_TESTS)) fuzz $(call pick,$(FULL_FUZZ_TESTS)) \
+	@$(if $(RESUME)$(TESTS),,rm -f $(PASSED))
+	@FULL=1 $(RUN) $(if $(TESTS),,--passed $(PASSED)) unit $(call pick,$(FULL_UNIT_TESTS)) fuzz $(call pick,$(FULL_FUZZ_TESTS)) \
 		net $(call pick,$(FULL_NET_TESTS)) vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))
 demo: all stage
 	$(need_root)

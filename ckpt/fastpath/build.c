@@ -247,11 +247,14 @@ int builder_connect(struct builder *b, int fd, const struct fastpath_connection 
 	return err;
 }
 
-/* Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. */
+/*
+ * Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. The option stays on until the
+ * activation, because CRIU could not bind the listener otherwise.
+ */
 int builder_prepare_import(struct builder *b, int fd, const struct fastpath_connection *c)
 {
 	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
-		       ?: set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, !!(c->state.flags & TCP_EXPORT_REUSEADDR));
+		       ?: set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */

@@ -288,6 +288,8 @@ static int release(struct builder *b, int fd, const struct fastpath_connection *
 	(void)b;
 	if (connections == CKPT_TCP_IMAGES)
 		repair_end(fd, &c->state);
+	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
+		set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
 	close(fd);
 	return 0;
 }

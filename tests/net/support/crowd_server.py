@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
 """crowd_server.py: an echo server with many connections, for the tests of the fast path.
 
-Port 7002 is an IPv4 listener and port 7003 a dual-stack one. The first byte of a connection selects how the
-server holds it; see KINDS. A child that shares the epoll set and the early connections serves them after
-`child`. Port 7001 takes commands and ends each reply with a dot.
+Port 7002 is an IPv4 listener and port 7003 a dual-stack one without SO_REUSEADDR. The first byte of a
+connection selects how the server holds it; see KINDS. A child that shares the epoll set and the early
+connections serves them after `child`. Port 7001 takes commands and ends each reply with a dot.
 """
 import errno
 import fcntl
@@ -45,7 +45,7 @@ mailbox = socket.socketpair()
 
 def listen(family, port):
     s = socket.socket(family)
-    s.setsockopt(SOL, socket.SO_REUSEADDR, 1)
+    s.setsockopt(SOL, socket.SO_REUSEADDR, port != 7003)
     s.bind(("", port))
     s.listen(4096)
     return s

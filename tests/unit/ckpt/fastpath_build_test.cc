@@ -92,6 +92,27 @@ TEST(FastpathBuilder, WakesEpollForUnreadData)
 	EXPECT_EQ(1, epoll_wait(epoll, &event, 1, 0));
 }
 
+/* CRIU binds the listener with SO_REUSEADDR, even if the server did not use that option. */
+TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
+{
+	const fastpath_connection c = connection_to(2000);
+	const sockaddr_in any = {AF_INET, c.state.local_port, {}, {}};
+	const fastpath_profile profile = {};
+	fastpath_image image = {};
+	const int one = 1;
+	int listener;
+	builder b;
+
+	enter_private_network();
+	image.profile = &profile;
+	builder_init(&b, &image);
+	ASSERT_EQ(0, builder_prepare_import(&b, builder_new_socket(false), &c));
+	listener = socket(AF_INET, SOCK_STREAM, 0);
+	ASSERT_EQ(0, setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)));
+	EXPECT_EQ(0, bind(listener, (const sockaddr *)&any, sizeof(any)));
+	EXPECT_EQ(0, listen(listener, 1));
+}
+
 /* The addresses of the first connection are in use during the dump, as by a TIME_WAIT socket. */
 TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 {

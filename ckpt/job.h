@@ -24,6 +24,7 @@ enum ckpt_tcp { CKPT_TCP_IMAGES, CKPT_TCP_MODULE, CKPT_TCP_CLOSED };
 
 /* Points at which a job reports progress or waits for permission to continue. */
 enum ckpt_point {
+	CKPT_PREPARED,	/* restore: only the start of CRIU remains; the callback must not wait */
 	CKPT_READY,	/* CRIU has started and changed nothing yet; a restore is waiting for images */
 	CKPT_FROZEN,	/* dump: all processes are frozen; the callback must not wait */
 	CKPT_WRITTEN,	/* pre-copy: memory is written, and CRIU's parasite code has been removed */

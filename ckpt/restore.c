@@ -231,6 +231,7 @@ int ckpt_restore(struct ckpt_job *j)
 	root_cache(j->executed);
 	last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
+	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE);
 	ckpt_prefault();

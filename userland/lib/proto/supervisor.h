@@ -250,7 +250,7 @@
  *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
  *               state moved when they have no stream.
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
- *   restorer    CRIU is waiting for the images, or has exited and `restore` will start it; see `recv`.
+ *   restorer    CRIU is waiting for the images, or is slow to start, or has exited; see `recv`.
  *   unrestored  {"error"}: the restored processes died before they ran.
  *   stdio-lost  {"node"}: the stdio stream broke. "node" is that of the last `moved`, or "" if the
  *               other end never replied. netd must send `stdio` and `moved` with a new stream.

@@ -17,6 +17,7 @@
 
 #define MOVE_CHECK_MS	60000  /* the supervisor inspects every open file */
 #define MOVE_PEER_MS	15000  /* small requests to the other node */
+#define MOVE_AWAIT_MS	20000  /* for the target to prepare; the source keeps its CRIU ready for 30 s */
 #define MOVE_APPLIED_MS 5000   /* for a log entry to be applied on both nodes */
 #define MOVE_BULK_MS	600000 /* dump, transfer, restore */
 /*

@@ -487,8 +487,8 @@ static bool stream(void *arg)
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
 
 /*
- * Opening the stream starts CRIU on the target. A busy target can need seconds for that, which must not
- * become downtime, so only the pause timeout ends this wait.
+ * Opening the stream makes the target prepare its restore. A busy target can need seconds for that, which
+ * should not become downtime.
  */
 static bool await(void *arg)
 {
@@ -498,10 +498,26 @@ static bool await(void *arg)
 		return false;
 	pause_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
 	return steps_peer(&s->steps, s->dst, "move-await",
-			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_ROUND_MS);
+			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
 }
 
-const struct step source_await = {.begin = await};
+/* After a timeout, the rest of the preparation lengthens the downtime by an unknown amount. */
+static enum step_failure on_await_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	(void)error;
+	if (status != -ETIMEDOUT)
+		return STEP_FAILS;
+	if (!s->max_pause_ms)
+		return STEP_CONTINUES;
+	snprintf(s->why, sizeof(s->why),
+		 "refused by --max-pause: %s is not ready after %d s; try again when it is less busy",
+		 move_source_target(s), MOVE_AWAIT_MS / 1000);
+	return STEP_FAILS;
+}
+
+const struct step source_await = {.begin = await, .failed = on_await_failed};
 
 /* ---- entry points ---- */
 

@@ -124,6 +124,8 @@ static int restore_held(struct ckpt_job *j)
 static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	switch (at) {
+	case CKPT_PREPARED:
+		return send_field("prepared", json_true());
 	case CKPT_READY:
 		return restore_ready(j);
 	case CKPT_UNPACKED:

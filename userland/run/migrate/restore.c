@@ -32,6 +32,12 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 
+/* The preparation grows with the application, but the start of CRIU does not, so it has a short limit. */
+#define CRIU_START_MS 2000
+
+static void on_criu_late(struct timer *t);
+static struct timer criu_late = {.fn = on_criu_late};
+
 static int early_exit_status =
 	-1; /* wait status if the application exited before CRIU reported "running", or -1 */
 
@@ -106,6 +112,7 @@ static void restore_unpacked(void)
 void migrate_restore_undone(void)
 {
 	migrate_rt_priority(false);
+	loop_timer(&criu_late, -1);
 	run.state = migration.before;
 	if (migrate_is_target(migration.phase))
 		relay_leave();
@@ -216,7 +223,15 @@ static void begin_restore(void)
 /* The source freezes the application only after this report. */
 static void report_restorer(void)
 {
+	loop_timer(&criu_late, -1);
 	supervisor_event(json_pack("{ss}", "kind", "restorer"));
+}
+
+static void on_criu_late(struct timer *t)
+{
+	(void)t;
+	if (migration.phase == TARGET_STARTS)
+		report_restorer();
 }
 
 static void criu_is_ready(void)
@@ -278,7 +293,9 @@ static void on_restore_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
 
-	if (json_object_get(message, "ready")) {
+	if (json_object_get(message, "prepared")) {
+		loop_timer(&criu_late, CRIU_START_MS);
+	} else if (json_object_get(message, "ready")) {
 		criu_is_ready();
 	} else if (json_object_get(message, "unpacked")) {
 		restore_unpacked();

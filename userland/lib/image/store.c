@@ -103,6 +103,29 @@ static int put_file(int fd, const char *sha256, char file[PATH_MAX])
 	return err;
 }
 
+static int link_name(const char *file, const char *reference)
+{
+	char path[PATH_MAX];
+
+	name_path(reference, "", path);
+	unlink(path);
+	return link(file, path) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+/* If `file` has replaced a damaged one, the links of its other names still refer to that. */
+static void relink_names(const char *file)
+{
+	json_t *all = image_store_list(), *image;
+	size_t i;
+
+	json_array_foreach(all, i, image)
+	{
+		if (json_is_true(json_object_get(image, "named")) && !strcmp(text_of(image, "file"), file))
+			link_name(file, text_of(image, "reference"));
+	}
+	json_decref(all);
+}
+
 int image_store_add(int fd, const char *sha256, const char *reference, const char *digest)
 {
 	char file[PATH_MAX], path[PATH_MAX];
@@ -117,10 +140,10 @@ int image_store_add(int fd, const char *sha256, const char *reference, const cha
 	json_decref(image);
 	if (err < 0)
 		return err;
-	name_path(reference, "", path);
-	unlink(path);
-	if (link(file, path) < 0 && errno != EEXIST)
-		return -errno;
+	relink_names(file);
+	err = link_name(file, reference);
+	if (err < 0)
+		return err;
 	name_path(reference, ".json", path);
 	unlink(path);
 	return link_unnamed(about, path);

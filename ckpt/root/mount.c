@@ -260,12 +260,21 @@ static int open_source(const struct image_mount *m)
 static int bind_listed(int root, const struct image_mount *m, char error[CKPT_ERROR_MAX])
 {
 	const bool writable = m->kind == IMAGE_VOLUME || m->kind == IMAGE_BIND;
-	int source = open_source(m);
+	int source = open_source(m), err;
 
 	if (source == -ENOENT && m->kind == IMAGE_NODE_FILE)
 		return 0;
-	return failed(error, source < 0 ? m->source : m->place,
-		      bind_inside(root, source, m->place, 0, INERT | (writable ? 0 : MOUNT_ATTR_RDONLY)));
+	err = bind_inside(root, source, m->place, 0, INERT | (writable ? 0 : MOUNT_ATTR_RDONLY));
+	if (source == -ENOENT)
+		snprintf(error, CKPT_ERROR_MAX, "cannot mount %.800s: it does not exist on this node",
+			 m->source);
+	else if (source >= 0 && (err == -EINVAL || err == -ENOTDIR))
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot mount %.400s at %.400s: one is a file and the other a directory", m->source,
+			 m->place);
+	else
+		failed(error, source < 0 ? m->source : m->place, err);
+	return err;
 }
 
 static int assemble(char error[CKPT_ERROR_MAX])

@@ -84,6 +84,15 @@ static void await_dirs(void)
 	unsetenv(SSI_AWAIT);
 }
 
+static const char *exec_remedy(const char *program, int err)
+{
+	if (err == ENOENT && strchr(program, '/') && access(program, F_OK) == 0)
+		return "its interpreter is missing; check its first line, which must not end in CRLF";
+	if (err == ENOENT && strchr(program, ' '))
+		return "give each word as a separate argument";
+	return "check its name, PATH and permissions";
+}
+
 static void __attribute__((noreturn)) exec_as_user(char **argv)
 {
 	int err;
@@ -94,8 +103,8 @@ static void __attribute__((noreturn)) exec_as_user(char **argv)
 	}
 	execvp(argv[4], argv + 4);
 	err = errno;
-	fprintf(stderr, "ssi-run: error: cannot run '%s': %s; check its name, PATH and permissions\n",
-		argv[4], strerror(err));
+	fprintf(stderr, "ssi-run: error: cannot run '%s': %s; %s\n", argv[4], strerror(err),
+		exec_remedy(argv[4], err));
 	_exit(err == ENOENT ? 127 : 126);
 }
 

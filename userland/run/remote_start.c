@@ -168,8 +168,8 @@ static void failed(const char *error, const char *remedy)
 
 	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s", dir, run.opts.data_node,
 		run.opts.name, error, *remedy ? "; " : "", remedy);
-	run_say("%s.moved is out of date; use it only if the current data is lost: rm %s; mv %s.moved %s",
-		dir, dir, dir, dir);
+	run_say("%s.moved is out of date; use it only if the data on %s is lost: rm %s; mv %s.moved %s", dir,
+		run.opts.data_node, dir, dir, dir);
 	run_end(RUN_EXIT);
 }
 

@@ -4,6 +4,7 @@
  */
 #include "userland/run/requests.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -144,7 +145,8 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		err = app_start();
 	if (err < 0) {
 		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
-		run_say("cannot start %s: %s", run.opts.name, strerror(-err));
+		if (err != -ECANCELED) /* app_image_mount() has printed the cause */
+			run_say("cannot start %s: %s", run.opts.name, strerror(-err));
 		run_end(RUN_EXIT);
 		return;
 	}

@@ -100,9 +100,10 @@ static const char *equivalent_command(const char *first)
 	static const struct {
 		const char *theirs, *ours;
 	} names[] = {
-		{"events", "watch"}, {"kill", "signal"},  {"move", "migrate"},	   {"pause", "freeze"},
-		{"remove", "leave"}, {"run", "ssi-run"},  {"standby", "drain"},	   {"start", "ssi-run"},
-		{"stop", "signal"},  {"unpause", "thaw"}, {"unstandby", "resume"},
+		{"events", "watch"},  {"kill", "signal"},  {"move", "migrate"},	    {"pause", "freeze"},
+		{"remove", "leave"},  {"run", "ssi-run"},  {"standby", "drain"},    {"start", "ssi-run"},
+		{"stop", "signal"},   {"unpause", "thaw"}, {"unstandby", "resume"}, {"image rm", "image del"},
+		{"rmi", "image del"},
 	};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
@@ -126,7 +127,7 @@ static int unknown_command(const char *first, const char *second)
 	}
 	if (asprintf(&both, "%s%s%s", first, second ? " " : "", second ?: "") < 0)
 		both = NULL;
-	near = equivalent_command(first) ?: netctl_nearest(both ?: first, next_command, &w);
+	near = equivalent_command(both ?: first) ?: equivalent_command(first) ?: netctl_nearest(both ?: first, next_command, &w);
 	if (!near && second) {
 		w.i = 0;
 		near = netctl_nearest(first, next_command, &w);

@@ -404,7 +404,7 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_DOWNTIME:
 		return netctl_milliseconds(text) > 0
 			       ? NULL
-			       : "specify a whole number above 0 with its unit, such as 1500ms or 2s";
+			       : "specify a whole number above 0 with its unit, such as 1500ms, 2s or 1m";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

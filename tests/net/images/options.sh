@@ -25,8 +25,8 @@ assert_match "$(cat "$TMP/err")" "declares the volume /data"
 assert_eq "$(run --image $IMAGES:full -- -x other)" "entry -x other"
 assert_eq "$(run --image $IMAGES:full --entrypoint '["sh","-c"]' 'echo $(id -u) $(id -G) $HOME $PWD')" "999 999 998 /data /made/here"
 assert_eq "$(run --image $IMAGES:full --user 5:extra --workdir /etc --entrypoint sh -- -c 'echo $(id -u) $(id -G) $PWD')" "5 998 /etc"
-printf '%s\n' '# a comment' '' 'A=from file' PASSED >"$SHARE/env"
-assert_eq "$(on n1 env PASSED=1 SECRET=1 ssi-run --image $IMAGES:busybox --env-file /share/env --env B=2 --env FROM_IMAGE=no \
+printf '%s\r\n' $'\xef\xbb\xbfA=from file' '# a comment' '' PASSED B=overridden >"$SHARE/env"
+assert_eq "$(on n1 env PASSED=1 SECRET=1 ssi-run --image $IMAGES:busybox --env B=2 --env-file /share/env --env FROM_IMAGE=no \
 	sh -c 'echo $A,$B,$PASSED,$SECRET,$FROM_IMAGE' </dev/null)" "from file,2,1,,no"
 assert_eq "$(run --node n2 --image $IMAGES:busybox --env B=2 sh -c 'echo $(hostname) $B')" "n2 2"
 assert_eq "$(run --job --image $IMAGES:busybox cat /www/index.html)" hello
@@ -40,7 +40,16 @@ assert_fails 1 grep -F '\"' "$TMP/err"
 fails_with 125 "use --data DIR:PLACE" run --image $IMAGES:busybox -v /srv:/data
 fails_with 125 "omit --pull never" run --image $IMAGES:absent --pull never
 fails_with 125 "cannot mount anything at /proc/sys" run --image $IMAGES:busybox --mount /etc:/proc/sys
-fails_with 125 "cannot mount /absent" run --image $IMAGES:busybox --mount /absent:/mnt
+fails_with 125 "cannot mount /absent: it does not exist on this node" run --image $IMAGES:busybox --mount /absent:/mnt
+fails_with 125 "one is a file and the other a directory" run --image $IMAGES:busybox --mount /share/env:/www
+fails_with 125 "no options may follow" run --image $IMAGES:busybox --data /srv:/data:Z
+fails_with 125 "create it" run --image $IMAGES:busybox --data /absent:/data
+fails_with 125 "requires --image" run --data /srv:/data true
+fails_with 125 "appear on the VIP" run --image $IMAGES:busybox -p 80:80
+fails_with 127 "as a separate argument" run --image $IMAGES:busybox --entrypoint 'sh -c' true
+printf '#!/bin/sh\r\n' | install /dev/stdin "$SHARE/crlf"
+fails_with 127 "must not end in CRLF" run --image $IMAGES:busybox --mount /share/crlf:/crlf /crlf
+fails_with 2 "did you mean 'image del'" on n1 netctl image rm busybox
 fails_with 127 "cannot run 'absent'" run --image $IMAGES:busybox absent
 fails_with 127 'use `ssi-run --image IMAGE`' run /absent/podman run redis
 fails_with 127 'use `ssi-run --image IMAGE`' run /absent/docker run redis
@@ -73,6 +82,7 @@ for node in n1 n2; do
 	fails_with 7 "^yes /made/here$" on $node netctl enter app sh -c 'echo $FROM_IMAGE $PWD >&2; exit 7' </dev/null
 done
 assert_match "$(on n2 script -qec 'netctl enter app sh -c "tty; true </dev/tty && echo controls"' /dev/null </dev/null)" "/dev/pts/.*controls"
+assert inside app sh -c 'test -S $NETSSI_NOTICE'
 fails_with 1 "no such application" inside absent true
 inside app sh -c 'setsid sleep 2d >/dev/null 2>&1 &'
 assert_eq "$(on n1 pgrep -cf '^sleep 2d' || :)" 0 "processes left by a session"
@@ -98,6 +108,8 @@ fails_with 1 "in use by app" on n1 netctl image del $IMAGES:full
 stop app
 assert on n1 grep -q stopped /run/netssi/log/app.log
 wait_for "nothing is left" 20 nothing_left n1 n2
+assert_match "$(on n1 netctl image del oci-archive:/share/oci-archive.tar)" "has other names"
+on n1 netctl image del "$(get n1 images '.[0].digest')"
 for id in $(get n1 images '.[].id' | sort -u); do
 	on n1 netctl image del "$id"
 done

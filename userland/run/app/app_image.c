@@ -174,7 +174,7 @@ int app_image_mount(void)
 		json_decref(shown);
 	}
 	close(report[0]);
-	return status ? -EINVAL : 0;
+	return status ? -ECANCELED : 0;
 }
 
 /* netd keeps an unused image for a while after the time of its directory, as a restart requires. */

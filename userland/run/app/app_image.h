@@ -18,7 +18,10 @@ int app_image_begin(void);
  * processes inherit `image_root`.
  */
 int app_image_claim(void);
-/* Mounts the root in the application's namespaces. A restore does this in its own steps. */
+/*
+ * Mounts the root in the application's namespaces. A restore does this in its own steps. Returns -ECANCELED after
+ * printing the cause.
+ */
 int app_image_mount(void);
 void app_image_release(void);
 

@@ -10,7 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
+#include "userland/lib/proto/notice.h"
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
@@ -48,7 +50,8 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 {
 	char **argv = app_init_argv(o, cmd);
 
-	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0)
+	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
+	    setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
 		image_launch(app_libexec("ssi-init"), argv);
 	return RUN_EXIT;
 }

@@ -343,10 +343,16 @@ static char *migrated_data_path(const char *dir)
 
 static const char *path_error_text(int err)
 {
-	return err == ELOOP
-		       ? "the path contains a symlink that is not owned by root; specify the directory itself"
-	       : err == ENOTDIR ? "not a directory; create it"
-				: strerror(err);
+	switch (err) {
+	case ELOOP:
+		return "the path contains a symlink that is not owned by root; specify the directory itself";
+	case ENOTDIR:
+		return "not a directory; specify the directory that contains the file";
+	case ENOENT:
+		return "No such file or directory; create it";
+	default:
+		return strerror(err);
+	}
 }
 
 static int add_data(struct run_opts *o, const char *dir)
@@ -359,7 +365,7 @@ static int add_data(struct run_opts *o, const char *dir)
 	if (!real && data_was_migrated(dir, link, node, sizeof(node)))
 		why = (real = migrated_data_path(link)) ? NULL : path_error_text(errno);
 	if (why)
-		return data_refused(dir, why);
+		return data_refused(dir, !real && strstr(dir, ":/") ? "DIR:PLACE requires --image" : why);
 	if (o->n_data && strcmp(o->data_node, node) != 0)
 		return data_refused(dir, "not on the same node as the other data directories; `ls -l` shows "
 					 "where each one is");
@@ -427,6 +433,27 @@ static int set_name(struct run_opts *o, const char *name, const char *cmd)
 static int bad_option(const char *fmt, const char *what)
 {
 	log_err(fmt, what);
+	return -1;
+}
+
+/* People who know `podman run` try its options. */
+static int unknown_option(const char *arg)
+{
+	static const char *const hints[][3] = {
+		{"-v", "--volume",
+		 "use --data DIR:PLACE for a directory that migrates, or --mount DIR:PLACE for one that each "
+		 "node has"},
+		{"-p", "--publish", "omit it, because the program's ports appear on the VIP"},
+		{"-d", "--detached", "use --detach"},
+		{"-e", "--environment", "use --env"},
+		{"--rm", "--rm", "omit it, because the writable layer is always deleted"},
+	};
+	const char *remedy = "see ssi-run --help";
+
+	for (size_t i = 0; i < sizeof(hints) / sizeof(*hints); i++)
+		if (!strcmp(arg, hints[i][0]) || !strncmp(arg, hints[i][1], strlen(hints[i][1])))
+			remedy = hints[i][2];
+	log_err("unknown option %s; %s", arg, remedy);
 	return -1;
 }
 
@@ -637,12 +664,7 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case ':':
 		return bad_option("%s needs a value; see ssi-run --help", arg);
 	default:
-		if (strcmp(arg, "-v") == 0 || strncmp(arg, "--volume", strlen("--volume")) == 0)
-			return bad_option(
-				"unknown option %s; use --data DIR:PLACE for a directory that migrates, "
-				"or --mount DIR:PLACE for one that each node has",
-				arg);
-		return bad_option("unknown option %s; see ssi-run --help", arg);
+		return unknown_option(arg);
 	}
 }
 

@@ -60,13 +60,15 @@ static json_t *build_command(json_t *config, const char *entrypoint, char *const
 	return cmd;
 }
 
-static json_t *build_environment(json_t *config, json_t *given, const char *home)
+/* Later values win. As with podman, --env overrides --env-file wherever it stands. */
+static json_t *build_environment(json_t *config, const struct image_options *o, const char *home)
 {
 	json_t *env = json_pack("[s]", DEFAULT_PATH);
 
 	json_array_append_new(env, json_sprintf("HOME=%s", home));
 	append_strings(env, json_object_get(config, "Env"));
-	append_strings(env, given);
+	append_strings(env, o->env_files);
+	append_strings(env, o->env);
 	return env;
 }
 
@@ -232,7 +234,7 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 		log_err("%s has no command; add one after the options", o->reference);
 		return -1;
 	}
-	out->env = build_environment(config, o->env, out->user.home);
+	out->env = build_environment(config, o, out->user.home);
 	json_object_set_new(out->description, "workdir",
 			    json_sprintf("%s%.4000s", *workdir == '/' ? "" : "/", workdir));
 	json_object_set_new(out->description, "stop",

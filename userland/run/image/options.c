@@ -9,6 +9,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
+#define BOM "\xef\xbb\xbf" /* some editors begin a UTF-8 file with this */
+
 static int refuse(const char *name, const char *value, const char *why)
 {
 	log_err("--%s %s: %s", name, value, why);
@@ -23,7 +25,7 @@ static int append(json_t **list, json_t *item)
 }
 
 /* As with podman, a name without a value passes on the caller's variable if it is set. */
-static bool add_variable(struct image_options *o, const char *text)
+static bool add_variable(json_t **list, const char *text)
 {
 	size_t len = strcspn(text, "= \t");
 	_free_ char *own = NULL;
@@ -31,7 +33,7 @@ static bool add_variable(struct image_options *o, const char *text)
 	if (!len || (text[len] && text[len] != '='))
 		return false;
 	if (text[len] || (getenv(text) && asprintf(&own, "%s=%s", text, getenv(text)) >= 0))
-		append(&o->env, json_string_nocheck(own ?: text));
+		append(list, json_string_nocheck(own ?: text));
 	return true;
 }
 
@@ -44,10 +46,11 @@ static int read_env_file(struct image_options *o, const char *path)
 	int err = 0;
 
 	for (int number = 1; f && !err && getline(&line, &room, f) > 0; number++) {
-		char *text = line + strspn(line, " \t");
+		char *text = line + (number == 1 && !strncmp(line, BOM, strlen(BOM)) ? strlen(BOM) : 0);
 
+		text += strspn(text, " \t");
 		text[strcspn(text, "\r\n")] = '\0';
-		if (*text && *text != '#' && !add_variable(o, text)) {
+		if (*text && *text != '#' && !add_variable(&o->env_files, text)) {
 			log_err("--env-file %s: line %d is not NAME=VALUE", path, number);
 			err = -1;
 		}
@@ -92,7 +95,7 @@ int image_option(struct image_options *o, const char *name, const char *value)
 					"not an image reference; use a name such as redis:8, or oci:DIR:TAG");
 	o->dependent = name;
 	if (!strcmp(name, "env"))
-		return add_variable(o, value) ? 0 : refuse(name, value, "use NAME=VALUE or NAME");
+		return add_variable(&o->env, value) ? 0 : refuse(name, value, "use NAME=VALUE or NAME");
 	if (!strcmp(name, "env-file"))
 		return read_env_file(o, value);
 	if (!strcmp(name, "mount"))
@@ -111,7 +114,9 @@ char *image_option_data(struct image_options *o, int index, const char *value)
 {
 	const char *colon = strchr(value, ':'), *place = colon ? colon + 1 : value;
 
-	if (*place != '/' || strchr(place, ':') || colon == value)
+	if (strchr(place, ':'))
+		refuse("data", value, "no options may follow DIR:PLACE; for a read-only path, use --mount");
+	else if (*place != '/' || colon == value)
 		refuse("data", value,
 		       "with --image, use DIR:PLACE, where PLACE is an absolute path in the image");
 	else if (append(&o->mounts, json_pack("{si ss ss}", "data", index, "place", place, "kind", "volume")))

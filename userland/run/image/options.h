@@ -15,7 +15,7 @@ struct image_options {
 	const char *dependent;		     /* the name of a given option that requires --image, or NULL */
 	enum image_pull pull;
 	const char *entrypoint, *workdir; /* NULL: the image's */
-	json_t *env;			  /* "NAME=VALUE" strings, which need not be UTF-8 */
+	json_t *env, *env_files;	  /* "NAME=VALUE" strings, which need not be UTF-8 */
 	json_t *mounts;			  /* see description.h; the places are not resolved yet */
 };
 

@@ -38,7 +38,7 @@ static int run_images(struct netctl *c)
 	return EXIT_OK;
 }
 
-/* An ID selects all names of the image. */
+/* An ID or digest selects all names of the image. */
 static json_t *select_images(const char *given)
 {
 	json_t *all = image_store_list(), *selected = json_array(), *image;
@@ -49,6 +49,7 @@ static json_t *select_images(const char *given)
 	json_array_foreach(all, i, image)
 	{
 		if (!strcmp(text_of(image, "id"), given) ||
+		    (*given && !strcmp(text_of(image, "digest"), given)) ||
 		    (valid && !strcmp(text_of(image, "reference"), reference)))
 			json_array_append(selected, image);
 	}
@@ -69,6 +70,15 @@ static int remove_image(json_t *image, const char *given)
 		       : EXIT_OK;
 }
 
+static void print_removed(const char *id)
+{
+	json_t *left = select_images(id);
+
+	printf(json_array_size(left) ? "removed this name; %s has other names and stays\n" : "removed %s\n",
+	       id);
+	json_decref(left);
+}
+
 static int run_image_del(struct netctl *c)
 {
 	json_t *images = select_images(c->arg[0]), *image;
@@ -80,7 +90,7 @@ static int run_image_del(struct netctl *c)
 				c->arg[0]);
 	json_array_foreach(images, i, image) r = r ?: remove_image(image, c->arg[0]);
 	if (r == EXIT_OK && !netctl_json(c, images))
-		printf("removed %s\n", text_of(json_array_get(images, 0), "id"));
+		print_removed(text_of(json_array_get(images, 0), "id"));
 	json_decref(images);
 	return r;
 }

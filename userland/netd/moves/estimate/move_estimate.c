@@ -87,11 +87,14 @@ static json_t *too_long(const struct downtime *d, uint32_t limit_ms)
 {
 	static const char *const remedies[DOWNTIME_PARTS] = {
 		[DOWNTIME_BASE] = "raise --max-pause",
-		[DOWNTIME_PROCESSES] =
-			"raise --max-pause, or try again when it has fewer processes and threads",
-		[DOWNTIME_MEMORY] = "raise --max-pause, or try again when it uses or changes less memory",
-		[DOWNTIME_CONNECTIONS] = "raise --max-pause, or try again when it has fewer connections",
-		[DOWNTIME_FILES] = "raise --max-pause, or try again when it has fewer open or changing files",
+		[DOWNTIME_PROCESSES] = "raise --max-pause, or try again when the application has fewer "
+				       "processes and threads",
+		[DOWNTIME_MEMORY] =
+			"raise --max-pause, or try again when the application uses or changes less memory",
+		[DOWNTIME_CONNECTIONS] =
+			"raise --max-pause, or try again when the application has fewer connections",
+		[DOWNTIME_FILES] = "raise --max-pause, or try again when the application has fewer open or "
+				   "changing files",
 	};
 	enum downtime_part p = downtime_dominant(d);
 

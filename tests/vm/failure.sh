@@ -38,7 +38,6 @@ echo "dead after $(($(now_ms) - at)) ms"
 crashed() { cluster log n2 | has -a 'sysrq triggered crash'; }
 assert crashed
 cluster check >/dev/null || : # the panic was intentional
-on n1 netctl set lease_ms 2000
 on n1 netctl set tolerance_ms 500
 wait_get n3 "ports :6379" length 0 5
 assert refused 6379
@@ -72,7 +71,7 @@ ended
 full || exit 0
 step "all nodes lose power at the same time and reboot"
 serve_on n1 100
-on n3 sh -c 'i=2000; while netctl set lease_ms $i >/dev/null; do echo $i >>/share/acknowledged; i=$((i + 1)); done' 2>/dev/null &
+on n3 sh -c 'i=8000; while netctl set lease_ms $i >/dev/null; do echo $i >>/share/acknowledged; i=$((i + 1)); done' 2>/dev/null &
 writer=$!
 touch "$share/acknowledged"
 some() { [ "$(wc -l <"$share/acknowledged")" -gt 5 ]; }

@@ -49,7 +49,8 @@ in_a_round() { [ -n "$(on n2 find /run/netssi/images -name 'pages-*')" ]; }
 # Huge pages are dirtied as a whole, so they are split for the migrating application. The system-wide
 # setting must not change.
 huge=$(on n1 cat /sys/kernel/mm/transparent_hugepage/enabled)
-on n1 ssi-run --detach redis-server --port 6379 --protected-mode no --save '' --enable-debug-command yes --disable-thp no
+on n1 ssi-run --detach redis-server --port 6379 --protected-mode no --save '' --enable-debug-command yes --disable-thp no \
+	--busy-reply-threshold 3600000 # a script may be running at the freeze
 wait_for "an answer" 20 answers
 cli debug populate $KEYS key 1000
 cli set writer 0

@@ -16,12 +16,14 @@ workers() { on "$1" pgrep -c -u www-data -x nginx; }
 says() { [ "$(on n1 systemctl is-active nginx || :)" = "$1" ]; }
 
 for node in n1 n2 n3; do
+	on $node sysctl -qw net.ipv4.tcp_wmem='4096 16384 262144'
 	on $node sh -c 'mkdir -p /var/www/html && seq 400000 >/var/www/html/numbers && touch -d @1 /var/www/html/numbers'
 done
 want=$(seq 400000 | sha256sum)
 
 step "start the service"
 on n1 sh -c 'mkdir -p /etc/systemd/system/nginx.service.d && netctl unit nginx >/etc/systemd/system/nginx.service.d/netssi.conf
+	echo "send_timeout 1h;" >/etc/nginx/conf.d/test.conf
 	systemctl daemon-reload && systemctl start nginx' || fail "$(on n1 journalctl -u nginx -n 20 --no-pager)"
 wait_for "the page" 20 page
 assert says active
@@ -29,12 +31,15 @@ many=$(workers n1)
 
 for node in n2 n1; do
 	step "migrate to $node during a download"
-	on client curl -s --limit-rate 300k "http://$VIP/numbers" >"$TMP/got" &
+	# The reader pauses until the migration is over. The small buffers keep most of the file on the server.
+	on client sh -c "rm -f /run/go; echo 4096 65536 65536 >/proc/sys/net/ipv4/tcp_rmem
+		curl -s http://$VIP/numbers | { head -c 100000; until [ -e /run/go ]; do sleep 1; done; cat; }" >"$TMP/got" &
 	download=$!
-	some() { [ "$(stat -c %s "$TMP/got")" -gt 100000 ]; }
+	some() { [ "$(stat -c %s "$TMP/got")" -ge 100000 ]; }
 	wait_for "the download has started" 20 some
-	on n3 netctl migrate nginx $node
-	kill -0 $download 2>/dev/null || fail "the download finished before the migration"
+	on n3 netctl migrate nginx $node | tee "$TMP/out"
+	has ' 1 socket' <"$TMP/out" || fail "the download was not migrated"
+	on client touch /run/go
 	wait_get n3 "ports :80" '.[0].node' $node
 	assert page
 	assert_eq "$(workers $node)" "$many" "workers on $node"

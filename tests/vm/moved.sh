@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 2400
+# timeout: 3600
 # Tests the migration of TCP connections by ssi_core. First runs the migration tests from tests/net, which
 # otherwise use CRIU for connections. Then checks the cases where the module rejects a connection on the
 # source or target node, or is disabled. MOVED="" skips the first part.

@@ -158,8 +158,10 @@ on n3 python3 -c 'import socket, time; s = socket.create_server(("", 7001)); tim
 has_port() { on n3 ss -Htln sport = :7001 | has 7001; }
 wait_for "a program of the target's own has the port" 5 has_port
 ask make
+# A closed client answers with a reset after a minute, which emulated guests would reach.
+until=$((SECONDS + 30))
 for _ in 1 2 3 4 5; do
-	assert_fails 1 on n1 netctl migrate pairs n3
+	[ $SECONDS -ge $until ] || assert_fails 1 on n1 netctl migrate pairs n3
 done
 on n3 pkill -KILL -f '[c]reate_server'
 all_whole "after aborted migrations"

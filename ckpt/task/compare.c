@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Compares the task state of the source with that of the target. This file makes no system calls. */
 #include <errno.h>
+#include <sys/mman.h>
 
 #include "ckpt/task/attributes.h"
 #include "ckpt/task/restore.h"
+
+#define VDSO_DATA_MAX (32 << 10)
 
 /* The target may have split the range into several mappings. */
 __u32 task_range_lacks(const struct task_range *was, const struct tasks *is)
@@ -26,6 +29,16 @@ __u32 task_range_lacks(const struct task_range *was, const struct tasks *is)
 	return lacks & all;
 }
 
+/*
+ * On a kernel with a different vDSO, CRIU leaves an ordinary mapping in place of the vDSO's data. Back on the
+ * first kernel, it becomes a special mapping again, which has no range.
+ */
+static bool may_be_vdso_data(const struct task_range *was, const struct tasks *is)
+{
+	return was->protection == PROT_READ && was->flags & RANGE_DONT_DUMP &&
+	       was->end - was->start <= VDSO_DATA_MAX && !tasks_range_at(is, was->pid, was->start);
+}
+
 /* The other properties of a range affect only performance, and the target's kernel may lack them. */
 static int compare_range(const struct task_range *was, const struct tasks *is, char error[CKPT_ERROR_MAX])
 {
@@ -39,7 +52,7 @@ static int compare_range(const struct task_range *was, const struct tasks *is, c
 			{RANGE_DONT_DUMP, "MADV_DONTDUMP"},
 			{RANGE_LACKS_PKEY, "protection key"},
 			{RANGE_FLOCK, "file lock"}};
-	__u32 lacks = task_range_lacks(was, is);
+	__u32 lacks = task_range_lacks(was, is) & ~(may_be_vdso_data(was, is) ? RANGE_DONT_DUMP : 0);
 
 	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++) {
 		if (!(lacks & required[i].flag))

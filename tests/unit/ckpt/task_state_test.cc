@@ -100,6 +100,13 @@ TEST(TaskState, AcceptsStricterTargetsAndOtherKernels)
 				 "thread 3 3 nnp=1 capbnd=1 seccomp=2 ssb=0 amx=1"));
 }
 
+TEST(TaskState, AcceptsThatTheVdsoDataHasNoRange)
+{
+	EXPECT_EQ("", difference("range 3 2000 6000 20 1 0 0 0", "thread 3 3"));
+	EXPECT_NE("", difference("range 3 2000 6000 20 3 0 0 0", "thread 3 3")) << "writable";
+	EXPECT_NE("", difference("range 3 2000 f000 20 1 0 0 0", "thread 3 3")) << "too large";
+}
+
 TEST(TaskState, ComparesRangesThatWereSplitOrMerged)
 {
 	const std::string locked = "range 3 2000 5000 1 3 0 0 0";

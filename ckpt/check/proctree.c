@@ -138,8 +138,9 @@ static bool has_session(const struct proctree *c, const struct proctree_process 
 
 	if (p->session == p->pid || p->parent == root || (above && above->session == p->session))
 		return true;
-	while (above && above->pid != p->session)
-		above = above->pid == root ? NULL : find(c, above->parent);
+	/* The snapshot is not atomic, so reused PIDs can form a cycle. */
+	for (size_t left = c->processes; above && above->pid != p->session; left--)
+		above = above->pid == root || !left ? NULL : find(c, above->parent);
 	return above;
 }
 

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <functional>
 #include <gtest/gtest.h>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -248,10 +249,12 @@ int __wrap_unshare(int)
 
 static int reached(struct ckpt_job *, enum ckpt_point at)
 {
-	static const char *const names[] = {"word: ready", "frozen",	"",	   "word: in place",
-					    "word: held",  "word: run", "resumes", "runs"};
+	static const std::map<enum ckpt_point, const char *> names = {
+		{CKPT_PREPARED, "prepared"},	   {CKPT_READY, "word: ready"}, {CKPT_FROZEN, "frozen"},
+		{CKPT_UNPACKED, "word: in place"}, {CKPT_HELD, "word: held"},	{CKPT_COULD_RUN, "word: run"},
+		{CKPT_RESUMES, "resumes"},	   {CKPT_RUNS, "runs"}};
 
-	return step(names[at]);
+	return step(names.at(at));
 }
 
 class Order : public ::testing::Test {
@@ -282,7 +285,8 @@ class Order : public ::testing::Test {
 		for (size_t i = 0; i < steps.size(); i++) {
 			std::vector<std::string> some(steps.begin(), steps.begin() + (long)i + 1);
 
-			if (steps[i] == "links again" || steps[i] == "windows") /* cannot fail the job */
+			/* These steps cannot fail the job. */
+			if (steps[i] == "prepared" || steps[i] == "links again" || steps[i] == "windows")
 				continue;
 			done.clear();
 			fails = steps[i];
@@ -303,7 +307,8 @@ TEST_F(Order, DumpSteps)
 
 TEST_F(Order, RestoreSteps)
 {
-	expect({"CRIU starts",
+	expect({"prepared",
+		"CRIU starts",
 		"word: ready",
 		"shared memory",
 		"lazy memory",

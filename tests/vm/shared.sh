@@ -32,8 +32,8 @@ is_new() { [ "$(cli exists kept)" = 0 ]; }
 wait_for "n2 to have new clients" 20 is_new
 assert_eq "$(in_session GET kept)" one
 
-step "listen() fails on the 65th load-balanced port"
+step "a program that needs a 65th load-balanced port is ended"
 on n1 netctl port add :9001-9063 node n1 --share
-assert_fails 1 on n2 ssi-run --share --name over socat TCP4-LISTEN:9064 /dev/null 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'Address already in use'
+assert_fails 125 on n2 ssi-run --share --name over socat TCP4-LISTEN:9064 /dev/null 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" '64 ports are already load-balanced'
 on n2 journalctl -u netd | has 'cannot load-balance port 9064'

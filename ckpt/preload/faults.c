@@ -49,7 +49,7 @@ static pid_t wait_plain(pid_t pid, int *status, int options, struct rusage *usag
 
 /*
  * The resumed thread runs no instruction, because it stops at once to report the signal. CRIU passes such a
- * signal on and waits again, and the second interrupt then takes effect.
+ * signal on and waits again, and the interrupt that tracee.c adds then takes effect.
  */
 EXPORTED pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
 {
@@ -58,8 +58,5 @@ EXPORTED pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
 	if (tid <= 0 || !status || *status >> 8 != INTERRUPTED || !has_pending_fault(tid) ||
 	    ptrace(PTRACE_CONT, tid, NULL, NULL) < 0)
 		return tid;
-	if (TEMP_FAILURE_RETRY(wait_plain(tid, status, __WALL, usage)) < 0)
-		return -1;
-	ptrace(PTRACE_INTERRUPT, tid, NULL, NULL);
-	return tid;
+	return (pid_t)TEMP_FAILURE_RETRY(wait_plain(tid, status, __WALL, usage));
 }

@@ -36,7 +36,17 @@ void tracee_save(const char *file, const void *record, size_t size)
 		close(fd);
 }
 
-static void before_request(enum __ptrace_request request, pid_t tid, long addr)
+/*
+ * CRIU passes on a signal only while it waits for its interrupt to stop the thread. The kernel forgets that
+ * interrupt if it arrives while the thread dequeues the signal of a POSIX timer, and CRIU would then wait
+ * until its timeout. Repeating an interrupt that is still pending has no effect.
+ */
+static void interrupt_again(pid_t tid)
+{
+	trace(PTRACE_INTERRUPT, tid, 0, 0);
+}
+
+static void before_request(enum __ptrace_request request, pid_t tid, long addr, const void *data)
 {
 	int saved = errno;
 
@@ -46,6 +56,8 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr)
 		stop_report_note(tid);
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
 		same_cpu_registers_set(tid);
+	} else if (request == PTRACE_CONT && data) {
+		interrupt_again(tid);
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
 		same_cpu_begin(tid);
 	} else if (request == PTRACE_DETACH) {
@@ -73,7 +85,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	}
 	if (request == PTRACE_DETACH && stop_report_released(tid))
 		return 0;
-	before_request(request, tid, addr);
+	before_request(request, tid, addr, data);
 	result = trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)
 		timer_signals_dumped(tid, data, result);

@@ -9,13 +9,21 @@ long_lease
 tmpdir
 
 on n1 ssi-run --detach --name echo socat udp-recvfrom:5353,bind=$VIP,fork exec:cat
+on n1 ssi-run --detach --name neighbour socat tcp-listen:5353,bind=$VIP,fork exec:cat
 wait_get n3 "ports :5353/udp" '.[0].node' n1
+wait_get n3 "ports :5353/tcp" '.[0].node' n1
 for node in n2 n3 n1; do
 	assert_eq "$(echo "to $node" | on client nc -u -W 1 -w 20 $VIP 5353)" "to $node"
 	on n2 netctl migrate echo $node
 	wait_get n3 "ports :5353/udp" '.[0].node' $node
 	assert_eq "$(echo "on $node" | on client nc -u -W 1 -w 20 $VIP 5353)" "on $node"
 done
+
+step "a migration leaves alone another application that has the same port number in the other protocol"
+assert_eq "$(echo tcp | on client nc -W 1 -w 20 $VIP 5353)" tcp
+on n2 netctl migrate neighbour n2
+assert_eq "$(echo udp | on client nc -u -W 1 -w 20 $VIP 5353)" udp
+
 step "fragmented datagrams that arrive during a migration are delivered"
 on n1 ssi-run --detach --name large count-udp -l $VIP 5354
 wait_get n3 "ports :5354/udp" '.[0].node' n1

@@ -208,6 +208,17 @@ void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
 			vips_announce(&dp->vips[i]);
 }
 
+static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int proto)
+{
+	struct ipaddr addr = vips_addr(v);
+	int n = sockdiag_destroy_addr(dp->diag, proto, &addr, 0, NULL, NULL);
+
+	if (n < 0)
+		log_err("cannot destroy the sockets on a VIP: %s", strerror(-n));
+	else if (n)
+		log_notice("destroyed %d sockets on a VIP: this node was declared failed", n);
+}
+
 void datapath_fence(struct datapath *dp)
 {
 	/*
@@ -217,16 +228,10 @@ void datapath_fence(struct datapath *dp)
 	dp->outdated |= !dp->bpf || !dp->synced;
 	datapath_lease(dp, 0);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		struct ipaddr addr = vips_addr(&dp->vips[i]);
-		int n;
-
 		if (!dp->vips[i].used)
 			continue;
-		n = sockdiag_destroy_addr(dp->diag, &addr, 0, NULL, NULL);
-		if (n < 0)
-			log_err("cannot destroy the sockets on a VIP: %s", strerror(-n));
-		else if (n)
-			log_notice("destroyed %d sockets on a VIP: this node was declared failed", n);
+		destroy_vip_sockets(dp, &dp->vips[i], IPPROTO_TCP);
+		destroy_vip_sockets(dp, &dp->vips[i], IPPROTO_UDP);
 	}
 }
 

@@ -410,7 +410,7 @@ void datapath_sweep(struct datapath *dp, const char *app)
 		    (k->node && datapath_group_member_on(dp, k, datapath_self(dp), k->node)))
 			continue;
 		addr = vips_addr(v);
-		n = sockdiag_destroy_addr(dp->diag, &addr, k->port, datapath_flow_is_exception, dp);
+		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port, datapath_flow_is_exception, dp);
 		if (n < 0)
 			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));
 	}

@@ -326,21 +326,14 @@ int sockdiag_destroy_cookie(struct sockdiag *d, int proto, uint64_t cookie)
 	return n < 0 ? n : n ? 0 : -ENOENT;
 }
 
-int sockdiag_destroy_addr(struct sockdiag *d, const struct ipaddr *addr, uint16_t port,
+int sockdiag_destroy_addr(struct sockdiag *d, int proto, const struct ipaddr *addr, uint16_t port,
 			  sockdiag_spare_fn *spare, void *arg)
 {
-	static const int protos[] = {IPPROTO_TCP, IPPROTO_UDP};
 	struct gather g = {.addr = *addr, .port = port, .spare = spare, .arg = arg};
-	int total = 0, n = 0;
+	int n = destroy_gathered(d, &g, proto, SOCKDIAG_ALL);
 
-	for (int i = 0; i < 2 && n >= 0; i++) {
-		n = destroy_gathered(d, &g, protos[i], SOCKDIAG_ALL);
-		total += n > 0 ? n : 0;
-	}
-	if (g.no_memory && n >= 0)
-		n = -ENOMEM;
 	free(g.sock);
-	return n < 0 ? n : total;
+	return g.no_memory && n >= 0 ? -ENOMEM : n;
 }
 
 /* ---- mapping sockets to processes ---- */

@@ -48,12 +48,12 @@ int sockdiag_destroy(struct sockdiag *d, const struct sockdiag_sock *s);
 /* Destroys the TCP listener or UDP socket with this cookie. */
 int sockdiag_destroy_cookie(struct sockdiag *d, int proto, uint64_t cookie);
 /*
- * Destroys all sockets with local address `addr` and local port `port` (0 for any), including TIME_WAIT,
- * half-open and orphaned ones. Skips those for which `spare`, if not NULL, returns true. Returns their
- * number or -errno.
+ * Destroys all sockets of `proto` with local address `addr` and local port `port` (0 for any), including
+ * TIME_WAIT, half-open and orphaned ones. Skips those for which `spare`, if not NULL, returns true. Returns
+ * their number or -errno.
  */
 typedef bool sockdiag_spare_fn(void *arg, const struct sockdiag_sock *s);
-int sockdiag_destroy_addr(struct sockdiag *d, const struct ipaddr *addr, uint16_t port,
+int sockdiag_destroy_addr(struct sockdiag *d, int proto, const struct ipaddr *addr, uint16_t port,
 			  sockdiag_spare_fn *spare, void *arg);
 
 #define SOCKDIAG_CLOSED \

@@ -37,13 +37,15 @@ void tracee_save(const char *file, const void *record, size_t size)
 }
 
 /*
- * CRIU passes on a signal only while it waits for its interrupt to stop the thread. The kernel forgets that
- * interrupt if it arrives while the thread dequeues the signal of a POSIX timer, and CRIU would then wait
- * until its timeout. Repeating an interrupt that is still pending has no effect.
+ * In a dump, CRIU passes on a signal only while it waits for its interrupt to stop the thread. The kernel
+ * forgets that interrupt if it arrives while the thread dequeues the signal of a POSIX timer, and CRIU would
+ * then wait until its timeout. Repeating an interrupt that is still pending has no effect. In a restore,
+ * CRIU passes on SIGCHLD to a process that must keep running.
  */
 static void interrupt_again(pid_t tid)
 {
-	trace(PTRACE_INTERRUPT, tid, 0, 0);
+	if (!getenv(EVENTS_LOAD_ENV))
+		trace(PTRACE_INTERRUPT, tid, 0, 0);
 }
 
 static void before_request(enum __ptrace_request request, pid_t tid, long addr, const void *data)

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 extern "C" {
+#include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
 
 void blocked_call_note(pid_t)
@@ -51,6 +52,7 @@ class Tracee : public ::testing::Test {
 	}
 	void TearDown() override
 	{
+		unsetenv(EVENTS_LOAD_ENV);
 		if (child > 0 && kill(child, SIGKILL) == 0)
 			waitpid(child, nullptr, 0);
 	}
@@ -70,6 +72,15 @@ TEST_F(Tracee, StopsAfterSignalIsPassedOn)
 	ASSERT_EQ(SIGURG, next_stop());
 	ASSERT_EQ(0, ptrace(PTRACE_CONT, child, 0L, (long)SIGURG));
 	EXPECT_EQ(SIGTRAP | PTRACE_EVENT_STOP << 8, next_stop());
+}
+
+TEST_F(Tracee, RunsAfterSignalIsPassedOnInRestore)
+{
+	setenv(EVENTS_LOAD_ENV, "/images", 1);
+	ASSERT_EQ(0, ptrace(PTRACE_SEIZE, child, 0L, 0L));
+	ASSERT_EQ(SIGURG, next_stop());
+	ASSERT_EQ(0, ptrace(PTRACE_CONT, child, 0L, (long)SIGURG));
+	EXPECT_EQ(SIGURG, next_stop());
 }
 
 /* CRIU resumes a thread in this way to run its parasite code. */

@@ -132,7 +132,8 @@ only_it2() { [ "$(on n2 ls /var/tmp | xargs)" = "busy d d.before go" ]; }
 on n1 netctl migrate busy n2 >/dev/null 2>&1 &
 move=$!
 wait_for "the directory" 20 in_place
-on n2 pkill -KILL -x ssi-run
+# A supervisor that outlived one of its workers would put the old directory back, so stop them all first.
+on n2 sh -c 'pkill -STOP -x ssi-run; pkill -KILL -x ssi-run'
 assert_fails 1 wait $move
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
 assert_fails 125 on n2 ssi-run --name late --data $D true 2>"$TMP/err"

@@ -272,7 +272,6 @@ wait_for "the connection ends" 10 grep -q 'the end' "$TMP/last"
 assert_eq "$(head -n 1 "$TMP/last")" "last word"
 
 step "if the supervisor is killed during the freeze, the application resumes on the target node or its peer gets EOF"
-taken() { on n1 sh -c 'ls /run/netssi/images/*/stream-*' >/dev/null 2>&1; }
 for app in moved lost; do
 	on n1 python3 -c 'import socket, sys
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); c, _ = s.accept()
@@ -284,7 +283,7 @@ print("the end")' /run/$app >"$TMP/$app" &
 	on n3 touch /run/shut
 	on n1 netctl migrate $app n3 >/dev/null 2>&1 &
 	move=$!
-	wait_for "the application is frozen" 10 taken
+	wait_get n1 moves "map(select(.app == \"$app\").step)[0]" image-complete 10
 	on n1 pkill -KILL -f "^ssi-run --detach --name $app"
 	[ $app = moved ] || on n3 touch /run/bare # make the restore fail
 	on n3 rm /run/shut

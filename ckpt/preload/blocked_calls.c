@@ -18,7 +18,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/pidfd.h>
 #include <sys/ptrace.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 #include <time.h>
 
@@ -26,6 +28,7 @@
 #include "ckpt/preload/blocked_calls.h"
 #include "ckpt/preload/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
 #ifdef __x86_64__
@@ -183,6 +186,19 @@ static long long make_restart_block(const struct blocked_call *call, int64_t ns,
 
 /* ---- resuming ---- */
 
+/*
+ * The handshake may have ended after connect() was interrupted. A restored socket does not remember that a
+ * call was in progress, so repeating the call would fail with EISCONN.
+ */
+static bool has_connected(pid_t tid, int fd)
+{
+	_close_ int thread = pidfd_open(tid, PIDFD_THREAD);
+	_close_ int sock = thread < 0 ? -1 : pidfd_getfd(thread, fd, 0);
+	struct sockaddr_storage peer;
+
+	return sock >= 0 && getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0;
+}
+
 static void resume(const struct noted *n, struct user_regs_struct regs)
 {
 	const struct blocked_call *call = &n->call;
@@ -197,6 +213,8 @@ static void resume(const struct noted *n, struct user_regs_struct regs)
 		return;
 	if (call->method == RESUME_RESTART_BLOCK)
 		result = make_restart_block(call, ns, regs);
+	if (call->number == SYS_connect && has_connected(call->tid, (int)regs.rdi))
+		result = 0;
 	regs.rip = call->ip;
 	regs.orig_rax = (unsigned long long)call->number;
 	regs.rax = (unsigned long long)result;

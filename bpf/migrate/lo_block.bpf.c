@@ -33,10 +33,21 @@ int lo_block_in(struct __sk_buff *skb)
 	return !on || is_exempt(skb);
 }
 
+/*
+ * CRIU restores a connecting socket with a real connect(). Its SYN must not leave yet, because this node does
+ * not know whose localhost the application uses, and the restore may still be undone.
+ */
+static __always_inline bool is_connecting(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = skb->sk;
+
+	return sk && sk->state == BPF_TCP_SYN_SENT;
+}
+
 SEC("cgroup_skb/egress")
 int lo_block_out(struct __sk_buff *skb)
 {
-	return on != LO_BLOCK_BOTH || is_exempt(skb);
+	return !on || (on != LO_BLOCK_BOTH && !is_connecting(skb)) || is_exempt(skb);
 }
 
 char _license[] SEC("license") = "GPL";

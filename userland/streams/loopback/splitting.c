@@ -178,7 +178,7 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 	if (!reserved && is_taken(sockets[0]))
 		return -EADDRINUSE;
 	/* the stored state is from an older connection */
-	if (known && other->place == END_HERE && !sockets[1]) {
+	if (known && other->place == END_HERE && !is_taken(sockets[1])) {
 		*other = (struct end){0};
 		known = false;
 	}

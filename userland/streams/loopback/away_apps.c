@@ -115,6 +115,15 @@ bool away_apps_any(void)
 	return !LIST_EMPTY(&guests);
 }
 
+bool away_apps_match(const char *except, bool (*fn)(const char *app, const void *arg), const void *arg)
+{
+	const struct guest *g = LIST_FIRST(&guests);
+
+	while (g && (strcmp(g->app, except) == 0 || !fn(g->app, arg)))
+		g = LIST_NEXT(g, entry);
+	return g;
+}
+
 static void remove_guest(struct guest *g)
 {
 	loopback_guest(g->cgroup, 0);

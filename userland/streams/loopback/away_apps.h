@@ -17,6 +17,8 @@
 int away_app_note(const char *app, const char *home, bool home_only, int cgroup, int sock);
 void away_app_forget(const char *app);
 bool away_apps_any(void);
+/* Is fn true for any application other than `except`? */
+bool away_apps_match(const char *except, bool (*fn)(const char *app, const void *arg), const void *arg);
 /* Does the mode auto apply to the application? If it is not registered, the node's mode decides. */
 bool away_app_is_auto(const char *app);
 /* Convert between a home node's name and the number that the BPF programs use for it. 0 is this node. */

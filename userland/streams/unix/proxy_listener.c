@@ -16,6 +16,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/unix_peer.h"
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/server.h"
@@ -243,6 +244,18 @@ static struct streams_name mount_point_of(const struct streams_name *name)
 	return place;
 }
 
+/* A server has no proxy socket in the covered directory that holds its own socket. */
+static bool is_covered_by(const char *app, const void *directory)
+{
+	const struct streams_name *place = directory;
+	char path[STREAMS_NAME_MAX + 32];
+	struct statx st;
+
+	snprintf(path, sizeof(path), "/proc/%d/root%.*s", call_process(app), (int)place->len, place->text);
+	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+	       st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
 static bool is_needed(const struct streams_name *place)
 {
 	const struct proxy_listener *s;
@@ -293,7 +306,7 @@ void proxy_listeners_forget(const char *app)
 		/* a socket added later is its own mount point if its directory existed */
 		if (!is_needed(&name))
 			remove_mount_point(&name);
-		if (!is_needed(&place))
+		if (!is_needed(&place) && !(app && away_apps_match(app, is_covered_by, &place)))
 			remove_mount_point(&place);
 	}
 }

@@ -158,13 +158,18 @@ static void refuse(struct check *c, const struct peer *own, ino_t inode, const c
 	check_refuse(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
+static bool is_loopback(const struct peer *s)
+{
+	return peers_loopback(&s->laddr) && peers_loopback(&s->raddr);
+}
+
 /*
  * Packets can be relayed if both addresses are loopback addresses. A connection that is waiting for
  * accept() does not qualify, because it is in no image.
  */
 static bool can_relay(const struct peer *own)
 {
-	return own->inode && peers_loopback(&own->laddr) && peers_loopback(&own->raddr);
+	return own->inode && is_loopback(own);
 }
 
 /* UDP sockets are skipped here; follow_datagrams() lists them all. */
@@ -191,6 +196,12 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 	}
 	if (holder)
 		check_name_process(holder, who, sizeof(who));
+	if (c->follow && is_loopback(own)) {
+		snprintf(reason, sizeof(reason), "the application has not yet accepted a connection from %s",
+			 who);
+		refuse(c, own, inode, reason, "try again when the application is less busy");
+		return;
+	}
 	snprintf(reason, sizeof(reason),
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
 	if (can_relay(own) && c->parted)
@@ -227,7 +238,11 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
 	pid = holder_outside(c, has->inode);
-	if (!pid) /* just closed, or in flight between two of the application's processes */
+	/*
+	 * Without a holder, the socket is in flight between two of the application's processes, or has just
+	 * been closed. In the second case, its last packets still have to be relayed.
+	 */
+	if (!pid && !(c->follow && can_relay(own) && !check_in_flight(c, has->inode)))
 		return;
 	refuse_outside(c, own, inode, pid);
 }

@@ -313,25 +313,44 @@ int vips_frame_tap(int ifindex)
 	return packet_socket(ETH_P_ALL, ifindex, FILTER(tests));
 }
 
+union tapped {
+	struct ether_header eth;
+	struct probe4 p4;
+	struct probe6 p6;
+	struct arp_frame arp;
+	struct nd_frame nd;
+};
+
+static bool is_probe(const union tapped *f)
+{
+	return f->eth.ether_type == htons(ETHERTYPE_IP) ||
+	       (f->eth.ether_type == htons(ETHERTYPE_IPV6) && f->p6.ip.ip6_nxt == DIP_PROTO_PROBE);
+}
+
+/* Returns the destination of a probe, or the address that a resolution request asks for. */
+static struct ipaddr target_of(const union tapped *f)
+{
+	if (f->eth.ether_type == htons(ETHERTYPE_ARP))
+		return ipaddr_of(DIP_INET, f->arp.tpa);
+	if (f->eth.ether_type == htons(ETHERTYPE_IP))
+		return ipaddr_of(DIP_INET, &f->p4.ip.daddr);
+	return is_probe(f) ? ipaddr_of(DIP_INET6, &f->p6.ip.ip6_dst) : ipaddr_of(DIP_INET6, f->nd.target);
+}
+
 unsigned int vips_frame_tap_read(int fd, const struct ipaddr *vip, const uint8_t from[6])
 {
-	union {
-		struct probe4 p4;
-		struct probe6 p6;
-	} f;
 	unsigned int seen = 0;
+	union tapped f;
 
 	while (memset(&f, 0, sizeof(f)), recv(fd, &f, sizeof(f), MSG_DONTWAIT) >= 0) {
-		bool four = f.p4.eth.ether_type == htons(ETHERTYPE_IP);
-		bool probe = four || (f.p6.eth.ether_type == htons(ETHERTYPE_IPV6) &&
-				      f.p6.ip.ip6_nxt == DIP_PROTO_PROBE);
-		struct ipaddr to = four ? ipaddr_of(DIP_INET, &f.p4.ip.daddr)
-					: ipaddr_of(DIP_INET6, &f.p6.ip.ip6_dst);
+		struct ipaddr to = target_of(&f);
+		bool for_vip = ipaddr_equal(&to, vip),
+		     from_tester = !memcmp(f.eth.ether_shost, from, ETH_ALEN);
 
-		if (probe && ipaddr_equal(&to, vip))
-			seen |= TAP_PROBE;
-		else if (!memcmp(f.p4.eth.ether_shost, from, ETH_ALEN))
-			seen |= probe ? TAP_CONTROL : TAP_RESOLVE;
+		if (is_probe(&f))
+			seen |= for_vip ? TAP_PROBE : from_tester ? TAP_CONTROL : 0;
+		else if (for_vip && from_tester)
+			seen |= TAP_RESOLVE;
 	}
 	return seen;
 }

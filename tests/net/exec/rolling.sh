@@ -134,6 +134,7 @@ run 0 on n1 netctl exec n2 --rolling --ignore-warnings -- true
 step "a witness reboots without a drain"
 on n1 netctl leave n3
 cluster start n3
+cluster netd n3 stop
 on n3 sh -c 'rm -rf /var/lib/netssi/* /etc/netssi/key'
 cluster kill n3
 cluster start n3

@@ -73,13 +73,15 @@ print(h.hexdigest(), " -")' $VIP "$1"
 on client mkfifo /tmp/again
 again_from()
 {
-	on client python3 -c 'import socket, sys
+	on client python3 -c 'import errno, os, socket, sys, time
 def call():
     s = socket.socket()
     s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     s.bind(("10.77.0.250", int(sys.argv[2])))
     s.settimeout(20)
-    s.connect((sys.argv[1], 8080))
+    end = time.monotonic() + 5  # the port is taken until the FIN of the old connection is acknowledged
+    while error := s.connect_ex((sys.argv[1], 8080)):
+        assert error == errno.EADDRNOTAVAIL and time.monotonic() < end, os.strerror(error)
     n = 0
     while d := s.recv(1 << 20): n += len(d)
     print(n, flush=True)

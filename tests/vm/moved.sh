@@ -112,15 +112,18 @@ wait_for_progress
 on n2 netctl migrate echo n3 --dry-run | has 'by ssi_core$'
 
 step "if the export fails after the freeze, the server resumes on the source node"
-# shellcheck disable=SC2016
-on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec criu \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf; systemctl restart netd'
+on n1 sh -c 'cat >/etc/netssi/criu' <<'END_CRIU'
+#!/bin/sh
+# Only the final dump has this variable. A check after pre-copy would find the urgent byte too early.
+while [ -n "$SSI_EVENTS_SAVE" ] && [ -e /run/shut ]; do touch /run/gated; sleep 0.05; done
+exec criu "$@"
+END_CRIU
+on n1 sh -c 'chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf; systemctl restart netd'
 is_exposed n1
 on n1 touch /run/shut
 on n2 netctl migrate echo n3 >"$TMP/out" 2>&1 &
 move=$!
-gated() { on n1 pgrep -f 'netssi/criu .*swrk' >/dev/null; }
-wait_for "the CRIU wrapper is waiting" 20 gated
+wait_for "the CRIU wrapper is waiting" 30 on n1 test -e /run/gated
 says urgent
 on n1 rm /run/shut
 wait $move && fail "the migration succeeded unexpectedly"

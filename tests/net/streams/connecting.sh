@@ -87,6 +87,7 @@ step "a client that leaves a node does not take the directory of the server's so
 move client n1
 move server n1
 move client n3
+move server n2
 move server n3
 directory() { on n3 stat -c %i /run/server; }
 before=$(directory)

@@ -56,10 +56,11 @@ CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug
 HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
-# The earlier releases that the selected tests need. mk/released names the last one, mk/first-release the first.
+# The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
-RELEASES := $(if $(call selected,from-release routing-rules many-connections upgrade/localhost released-jobs \
-	released-exec released-images released-no-vote released-node released-package released-placement released-restart),released) \
+RELEASES := $(if $(call selected,from-release released-node released-package),released) \
+	$(if $(call selected,routing-rules many-connections upgrade/localhost released-jobs released-exec \
+	released-images released-no-vote released-placement released-restart),release-0.1) \
 	$(if $(call selected,from-first-release),first-release)
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
@@ -125,7 +126,7 @@ forward: tree $(RELEASES:%=$(O)/%/Makefile) $(if $(call selected,drmaa-python),$
 
 # Extract the source of an earlier release from the git history. This runs outside the tree because the
 # tree has no git; the source is compiled inside.
-$(O)/released/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
+$(O)/released/Makefile $(O)/release-0.1/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
 	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
 

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies the default `streams auto` in a cluster with a node of the released version, which relays nothing by
+# Verifies the default `streams auto` in a cluster with a node of release 0.1, which relays nothing by
 # default. Migrations to and from that node work as before, and clients are refused instead of waiting.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-released=$TEST_O/released/build/stage
-[ -x "$released/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+released=$TEST_O/release-0.1/build/stage
+[ -x "$released/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 . "$TEST_TOP/tests/net/support/localhost.sh"
 cp -a "$released/usr/local" "$NETDIR/share/released"

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a node of the released version never gets images of the fast path, which it would restore
+# Verifies that a node of release 0.1 never gets images of the fast path, which it would restore
 # without their connections.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-released=$TEST_O/released/build/stage
-[ -x "$released/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+released=$TEST_O/release-0.1/build/stage
+[ -x "$released/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 cp -a "$released/usr/local" "$NETDIR/share/released"
 cluster netd n3 stop

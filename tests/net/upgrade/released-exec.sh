@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node of the released version starts no commands, and replicates the state of a rolling operation.
+# A node of release 0.1 starts no commands, and replicates the state of a rolling operation.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/exec/lib.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 root=/proc/$(cat "$NETDIR/holder")/root
 for node in n2 n3; do

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a node with the released version, which would ignore the image, never gets such an application.
+# Verifies that a node with release 0.1, which would ignore the image, never gets such an application.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up 2
 cluster_vip 2
 long_lease

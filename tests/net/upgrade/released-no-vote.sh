@@ -1,9 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies --no-vote beside the released version, whose leader would give such a node a vote.
+# Verifies --no-vote beside release 0.1, whose leader would give such a node a vote.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up 4
 cluster_form 2
 tmpdir

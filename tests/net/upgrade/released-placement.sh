@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies placement in a cluster in which one node still runs the released version.
+# Verifies placement in a cluster in which one node still runs release 0.1.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 cluster_vip
 tmpdir
@@ -40,7 +40,7 @@ on n3 netctl drain
 runs_on late n2
 on n3 netctl resume
 
-step "after the last upgrade, an application that the released version started accepts rules"
+step "after the last upgrade, an application that release 0.1 started accepts rules"
 upgrade n3
 on n3 netctl rules early --nodes n1,n3
 no_moves

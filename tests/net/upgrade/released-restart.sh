@@ -1,11 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that an application which the released ssi-run started, and which therefore has no start record, migrates
+# Verifies that an application which ssi-run 0.1 started, and which therefore has no start record, migrates
 # to an upgraded node and is restarted there: exactly if its first ssi-init still exists, and otherwise with a warning.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 cluster_vip
 tmpdir

@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a node of the released version gets the current routing rules under traffic, that sockets
+# Verifies that a node of release 0.1 gets the current routing rules under traffic, that sockets
 # with either mark keep the VIP as their source on both versions, and that the mixed cluster stays healthy.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+export STAGE=$TEST_O/release-0.1/build/stage
+[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
 cluster_up
 cluster_vip
 long_lease

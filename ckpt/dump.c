@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -102,6 +103,18 @@ static void find_watched(struct ckpt_job *j, const pid_t *pids)
 	j->watched = root_watched(pids, &complete);
 }
 
+/*
+ * Like criu_end(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
+ * had accepted the processes just before, so that state is new.
+ */
+static int end_dump(struct criu *criu, int err)
+{
+	int result = criu_end(criu, err);
+
+	return err == -EAGAIN || (result == -EIO && !strstr(criu->job->error, strerror(ENOSPC))) ? -EAGAIN
+												 : result;
+}
+
 int ckpt_dump(struct ckpt_job *j)
 {
 	_free_ pid_t *running = list_dumped_pids(j);
@@ -133,7 +146,7 @@ int ckpt_dump(struct ckpt_job *j)
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)
 		lo_block_set(j->lo_block, LO_BLOCK_OFF);
-	return criu_end(&criu, err);
+	return end_dump(&criu, err);
 }
 
 int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
@@ -147,7 +160,7 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 		find_watched(j, running);
 		spaces_join(j->root, false);
 		ckpt_events_before_round();
-		err = criu_end(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));
+		err = end_dump(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);
 	return err ?: ckpt_data_round(j->dir, base, j->data, j->rounds == 0, false, j->error);

@@ -40,7 +40,7 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 		snprintf(error, CKPT_ERROR_MAX, "%.700s: %s",
 			 json_string_value(json_object_get(first, "path")),
 			 json_string_value(json_object_get(first, "reason")));
-	return first ? -EPERM : 0;
+	return first ? -EAGAIN : 0;
 }
 
 int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX])

@@ -51,7 +51,7 @@ void check_limits(struct check *c, pid_t pid)
 		check_refuse(c, pid, -1, "",
 			     "this process has reached its open file limit, and CRIU needs to open two more "
 			     "files in it",
-			     "raise its open file limit; if it is a sandboxed process, wait for it to exit");
+			     "try again after it has closed a file or exited, or raise its open file limit");
 	}
 }
 
@@ -69,6 +69,6 @@ void check_many_pipes(struct check *c)
 			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
 		check_refuse(c, *c->pids, -1, "", reason,
-			     "wait until fewer pipes are open, or make the program use UNIX sockets");
+			     "make the program use UNIX sockets, or wait until fewer pipes are open");
 	}
 }

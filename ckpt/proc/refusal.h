@@ -48,7 +48,10 @@ struct check {
 	json_t *follow;
 };
 
-/* Records a refusal. Pass -1 for no fd and "" for no path. */
+/*
+ * Records a refusal. Pass -1 for no fd and "" for no path. Begin the remedy with "try again" if the state is
+ * usually brief; netd then does so itself for a few seconds.
+ */
 void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
 		  const char *remedy);
 void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);

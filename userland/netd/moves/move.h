@@ -94,7 +94,8 @@ struct move_order {
 	uint32_t dst;
 	enum move_how how;
 	uint32_t max_pause_ms; /* limit for the estimated downtime, 0 if none */
-	uint64_t until_ns;     /* retry deadline from the previous attempt, or 0 for the first */
+	unsigned int retries;  /* earlier attempts that met a momentary obstacle; see move_retry.c */
+	uint64_t until_ns;     /* uv_hrtime() at which retrying ends; valid after the first attempt */
 };
 
 /* move_begin.c */

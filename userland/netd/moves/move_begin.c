@@ -185,15 +185,6 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
-/* Fail because of blockers. If an earlier attempt found none, they may be transient, so retry. */
-static void refused(struct move_source *s)
-{
-	if (s->until_ns)
-		s->again = AGAIN_CALLED;
-	move_source_again(s);
-	move_source_end(s, move_check_error(s->refusals, FOR_MIGRATION));
-}
-
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
@@ -225,10 +216,12 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
 	move_estimate_begin(s, json_object_get(answer, "speed"));
 	json_array_append_new(s->refusals, move_estimate_check(s));
+	if (json_array_size(s->refusals))
+		move_retry_refused(s);
 	if (s->how == MOVE_DRY_RUN)
 		move_source_end(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
-		refused(s);
+		move_source_end(s, move_check_error(s->refusals, FOR_MIGRATION));
 	else if (!move_source_has_name(s))
 		move_source_end(s, answer_error("`netctl apps` shows its current node",
 						"the application exited in the meantime"));
@@ -364,9 +357,21 @@ static bool rounds_done(void *arg, json_t *answer)
 	return true;
 }
 
+static enum step_failure on_rounds_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	(void)status;
+	(void)error;
+	if (s->sent.momentary)
+		s->again = AGAIN_MOMENTARY;
+	return STEP_FAILS;
+}
+
 const struct step source_rounds = {
 	.begin = rounds,
 	.done = rounds_done,
+	.failed = on_rounds_failed,
 	.what = "pre-copy failed",
 };
 
@@ -469,6 +474,7 @@ static bool on_criu_ready(void *arg, json_t *answer)
 const struct step source_ready = {
 	.begin = ready,
 	.done = on_criu_ready,
+	.failed = move_retry_supervisor_failed,
 	.what = "cannot prepare the dump",
 };
 
@@ -521,13 +527,22 @@ const struct step source_await = {.begin = await, .failed = on_await_failed};
 
 /* ---- entry points ---- */
 
+/* Tells a drain that the refusal is temporary and does not depend on the target. */
+static json_t *busy_error(const char *remedy, const char *reason)
+{
+	json_t *error = answer_error(remedy, "%s", reason);
+
+	json_object_set_new(error, "busy", json_true());
+	return error;
+}
+
 /* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
 	uint32_t self = member_self(n->member);
+	const struct move_source *other = move_source_find(n, app);
 	struct claims_conflict rival;
 	struct app_value v;
-	json_t *busy;
 
 	if (!objects_app(&n->sets, app, &v, NULL) || v.node != self)
 		return answer_error("`netctl apps` shows its current node",
@@ -538,13 +553,11 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	if (!member_alive(n->member, dst))
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
 				    member_name(n->member, dst));
-	if (move_source_find(n, app) || kddm_find(n->sets.moves, app, strlen(app))) {
-		busy = answer_error("`netctl moves` shows the progress",
-				    "the application is already being migrated");
-		/* Tells a drain that the refusal is temporary and does not depend on the target. */
-		json_object_set_new(busy, "busy", json_true());
-		return busy;
-	}
+	if (other && other->how == MOVE_DRY_RUN)
+		return busy_error("try again in a moment", "a dry run is examining the application");
+	if (other || kddm_find(n->sets.moves, app, strlen(app)))
+		return busy_error("`netctl moves` shows the progress",
+				  "the application is already being migrated");
 	if (claims_group_conflict(n->claims, app, dst, &rival))
 		return answer_error(
 			"choose a node that does not serve the port, or stop one of the two backends",
@@ -554,11 +567,10 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
-	if (!underway_is(n, app, UNDERWAY_CHECKPOINT))
-		return constraints_refuse_move(n, app, dst, 0);
-	busy = answer_error("wait for the checkpoint to finish", "the application is being checkpointed");
-	json_object_set_new(busy, "busy", json_true());
-	return busy;
+	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
+		return busy_error("wait for the checkpoint to finish",
+				  "the application is being checkpointed");
+	return constraints_refuse_move(n, app, dst, 0);
 }
 
 void move_source_start(struct netd *n, const char *app, const struct move_order *order,
@@ -568,12 +580,17 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 	uint64_t id = (uv_hrtime() << 10 | member_self(n->member)) & INT64_MAX;
 	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
+	if (move_retry_is_momentary(refused) && move_retry_schedule(n, app, *order, call)) {
+		json_decref(refused);
+		return;
+	}
 	if (!s) {
 		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
 	s->how = order->how;
 	s->max_pause_ms = order->max_pause_ms;
+	s->retries = order->retries;
 	s->until_ns = order->until_ns;
 	s->call = call;
 	if (s->how != MOVE_DRY_RUN)

@@ -166,24 +166,10 @@ static bool dumped(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure on_dump_failed(void *arg, int status, json_t *error)
-{
-	struct move_source *s = arg;
-
-	json_int_t code = json_integer_value(json_object_get(error, "code"));
-
-	(void)status;
-	if (code == SUPERVISOR_NOT_ALONE)
-		s->again = AGAIN_OPENED;
-	else if (code == SUPERVISOR_CALLED)
-		s->again = AGAIN_CALLED;
-	return STEP_FAILS;
-}
-
 const struct step source_dump = {
 	.begin = dump,
 	.done = dumped,
-	.failed = on_dump_failed,
+	.failed = move_retry_supervisor_failed,
 	.what = "cannot dump the application",
 };
 

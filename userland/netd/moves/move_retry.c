@@ -1,24 +1,29 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Retries a migration that failed for one of three transient reasons:
+ * Retries a migration or a dry run whose obstacle is likely to pass. The client's request stays open, so it
+ * sees only the result of the last attempt. The obstacles are:
  *
- * - The application opens ports continuously (a proxy, for example) and opened one between the hold
- *   and the freeze. The retry freezes it before the hold, which adds the hold to the downtime.
- * - Local programs keep making short connections to it (health checks, for example). The migration is
- *   retried for a limited time.
- * - It keeps executing programs (a shell, for example). A program that happened to be running at the
- *   freeze had not been sent, and the target has a different version of it.
+ * - Refusals whose remedy begins with "try again", such as data that the program has yet to read.
+ * - State that arose between the check and the freeze. If it lasts, the check of the next attempt names it.
+ * - A port that the application opened between the hold and the freeze, as a proxy constantly does. The next
+ *   attempt freezes the application before the hold, which adds the hold to the downtime.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "move_source.h"
+#include "userland/lib/util/log.h"
 
-#define STEP_MS		  20
-#define STEPS		  250 /* polls; the previous attempt's record is removed much sooner */
-#define TRANSIENT_WAIT_MS 100 /* expected duration of a short local connection */
-#define TRANSIENT_LIMIT_S 3   /* how long to keep retrying */
+#define MOMENTARY_REMEDY "try again"
+
+#define LIMIT_NS       5000000000ull /* no retry is scheduled this long after the first failure */
+#define RETRIES_MIN    2	     /* are made anyway, because one attempt can outlast the limit */
+#define FIRST_DELAY_MS 20u	     /* doubles with each retry */
+#define LAST_DELAY_MS  500u
+#define STEP_MS	       20
+#define STEPS	       250 /* polls; the previous attempt's record is removed much sooner */
 
 struct again {
 	struct again *next;
@@ -76,41 +81,78 @@ bool move_retry_cancel(const char *app)
 	return true;
 }
 
-static bool retry_may_help(struct move_source *s)
+bool move_retry_schedule(struct netd *n, const char *app, struct move_order order, struct peer_call *call)
 {
-	switch (s->again) {
-	case AGAIN_NOT:
+	unsigned int delay_ms = MIN(FIRST_DELAY_MS << MIN(order.retries, 8), LAST_DELAY_MS);
+	struct again *a;
+
+	if (!order.retries)
+		order.until_ns = uv_hrtime() + LIMIT_NS;
+	if ((order.retries++ >= RETRIES_MIN && uv_hrtime() >= order.until_ns) || !(a = malloc(sizeof(*a))))
 		return false;
-	case AGAIN_OPENED:
-		return s->how != MOVE_STILL && supervisor_said(move_source_supervisor(s))->still;
-	case AGAIN_CALLED:
-	case AGAIN_RAN:
-		return !s->until_ns || uv_hrtime() < s->until_ns;
-	}
-	return false;
+	*a = (struct again){.next = waiting, .netd = n, .call = call, .order = order};
+	snprintf(a->app, sizeof(a->app), "%s", app);
+	waiting = a;
+	log_info("migration of %s: retry %u follows in %u ms", app, order.retries, delay_ms);
+	uv_timer_init(n->loop, &a->timer);
+	a->timer.data = a;
+	uv_timer_start(&a->timer, again_step, delay_ms, STEP_MS);
+	uv_unref((uv_handle_t *)&a->timer); /* the timer must not delay netd's shutdown */
+	return true;
 }
 
 bool move_source_again(struct move_source *s)
 {
-	bool passes = s->again != AGAIN_OPENED; /* the cause is transient */
-	struct again *a;
+	struct move_order order = {.dst = s->dst,
+				   .how = s->how,
+				   .max_pause_ms = s->max_pause_ms,
+				   .retries = s->retries,
+				   .until_ns = s->until_ns};
 
-	if (!s->call || !retry_may_help(s) || !(a = calloc(1, sizeof(*a))))
+	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL &&
+	    supervisor_said(move_source_supervisor(s))->still) {
+		order.how = MOVE_STILL;
+		order.retries = 0; /* this attempt differs from the earlier ones, so it is always made */
+	}
+	if (!s->call || s->again == AGAIN_NOT || !move_retry_schedule(s->netd, s->app, order, s->call))
 		return false;
-	a->netd = s->netd;
-	a->call = s->call;
-	a->order.dst = s->dst;
-	a->order.max_pause_ms = s->max_pause_ms;
-	a->order.how = passes ? s->how : MOVE_STILL;
-	a->order.until_ns = passes && !s->until_ns ? uv_hrtime() + TRANSIENT_LIMIT_S * 1000000000ull
-						   : s->until_ns;
-	snprintf(a->app, sizeof(a->app), "%s", s->app);
 	s->call = NULL;
-	a->next = waiting;
-	waiting = a;
-	uv_timer_init(a->netd->loop, &a->timer);
-	a->timer.data = a;
-	uv_timer_start(&a->timer, again_step, passes ? TRANSIENT_WAIT_MS : STEP_MS, STEP_MS);
-	uv_unref((uv_handle_t *)&a->timer); /* the timer must not delay netd's shutdown */
 	return true;
+}
+
+/* ---- recognizing momentary obstacles ---- */
+
+bool move_retry_is_momentary(json_t *refusal)
+{
+	const char *remedy = json_string_value(json_object_get(refusal, "remedy")) ?: "";
+
+	return strncmp(remedy, MOMENTARY_REMEDY, strlen(MOMENTARY_REMEDY)) == 0;
+}
+
+/* The first attempt had no lasting refusal, so one that has appeared since may also go away. */
+void move_retry_refused(struct move_source *s)
+{
+	json_t *refusal;
+	size_t i;
+
+	json_array_foreach(s->refusals, i, refusal)
+	{
+		if (!s->retries && !move_retry_is_momentary(refusal))
+			return;
+	}
+	s->again = AGAIN_MOMENTARY;
+	move_source_again(s);
+}
+
+enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error)
+{
+	json_int_t code = json_integer_value(json_object_get(error, "code"));
+	struct move_source *s = arg;
+
+	(void)status;
+	if (code == SUPERVISOR_NOT_ALONE)
+		s->again = AGAIN_OPENED;
+	else if (code == SUPERVISOR_CALLED)
+		s->again = AGAIN_MOMENTARY;
+	return STEP_FAILS;
 }

@@ -25,6 +25,7 @@ struct move_rounds {
 	uint64_t sent[ROUNDS_MAX];
 	unsigned int n, pending;
 	bool data;		    /* the application has --data directories, whose size is unknown */
+	bool momentary;		    /* see struct move_sent */
 	char here[200], there[200]; /* error messages from the source and the target */
 	move_rounds_done_fn *done;
 	void *arg;
@@ -34,8 +35,10 @@ static void rounds_next(struct move_rounds *r);
 
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
-	struct move_sent sent = {
-		.rounds = r->n, .left = move_converge_left(r->sent, r->n), .end = move_converge_name(end)};
+	struct move_sent sent = {.rounds = r->n,
+				 .left = move_converge_left(r->sent, r->n),
+				 .end = move_converge_name(end),
+				 .momentary = r->momentary};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
 
 	for (unsigned int i = 0; i < r->n; i++)
@@ -97,6 +100,7 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 	struct move_rounds *r = arg;
 
 	r->sent[r->n] = (uint64_t)json_integer_value(json_object_get(ok, "bytes"));
+	r->momentary = json_integer_value(json_object_get(error, "code")) == SUPERVISOR_CALLED;
 	if (status < 0 || error)
 		snprintf(r->here, sizeof(r->here), "%s", answer_why(status, error));
 	rounds_answered(r);

@@ -14,6 +14,7 @@ struct move_sent {
 	uint64_t bytes;
 	uint64_t left;	 /* expected size of the next iteration */
 	const char *end; /* why pre-copy stopped; a static string */
+	bool momentary;	 /* it failed because of the application's state at that moment */
 };
 
 /*

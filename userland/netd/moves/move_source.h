@@ -22,9 +22,9 @@
 /* Why a retry may succeed where this attempt failed; see move_retry.c. */
 enum move_retry {
 	AGAIN_NOT,
-	AGAIN_OPENED, /* the application opened a port that was not on hold */
-	AGAIN_CALLED, /* a local program was connected to it, perhaps only briefly */
-	AGAIN_RAN,    /* it was executing a program that had not been listed, perhaps only briefly */
+	AGAIN_OPENED,	 /* the application opened a port that was not on hold */
+	AGAIN_MOMENTARY, /* its state blocked the migration, perhaps only briefly */
+	AGAIN_RAN,	 /* it was executing a program that had not been listed, perhaps only briefly */
 };
 
 struct move_source {
@@ -45,7 +45,7 @@ struct move_source {
 	struct underway underway;
 	bool to_undo; /* an abort requires the supervisor to roll back */
 	enum move_retry again;
-	/* uv_hrtime() deadline for retries after transient failures, 0 if none */
+	unsigned int retries; /* see struct move_order */
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
@@ -151,12 +151,26 @@ void move_source_ask_target(struct move_source *s);
 /* Abort a record whose source is this node but that no longer has a migration object. */
 void move_source_orphan(struct netd *n, const char *app);
 
-/* ---- other files ---- */
+/* ---- move_retry.c ---- */
 
-/* move_retry.c: schedule a retry if it may help. Returns true if the retry has taken over the request. */
+/*
+ * Schedule the attempt that follows `order`. Returns true if it has taken over `call`, and false if the time
+ * for retries is over.
+ */
+bool move_retry_schedule(struct netd *n, const char *app, struct move_order order, struct peer_call *call);
+/* Like move_retry_schedule(), if s->again allows a retry. */
 bool move_source_again(struct move_source *s);
+/* Like move_source_again(), if all of s->refusals may be momentary. */
+void move_retry_refused(struct move_source *s);
+/* True if the remedy of a refusal or an error is to try again. */
+bool move_retry_is_momentary(json_t *refusal);
+/* A `failed` callback that sets s->again from the code of the supervisor's error. */
+enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error);
 /* Cancel a scheduled retry. Returns false if there is none. */
 bool move_retry_cancel(const char *app);
+
+/* ---- other files ---- */
+
 /* move_cancel.c: reply to a pending cancel request once the migration has finished. */
 void move_cancel_answer(struct move_source *s);
 

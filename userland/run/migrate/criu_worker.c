@@ -148,8 +148,9 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 static void report_result(const struct ckpt_job *j, int err)
 {
 	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
-		send_line(json_pack("{so sb sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "again",
-				    j->needs_all, "still", err == -ENOTRECOVERABLE));
+		send_line(json_pack("{so sb sb sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX),
+				    "needs_all", j->needs_all, "momentary", err == -EAGAIN, "still",
+				    err == -ENOTRECOVERABLE));
 	else
 		send_field("done", json_boolean(err == 0));
 }

@@ -77,7 +77,7 @@ static void refuse_dump(json_t *list)
 	char text[PATH_MAX + 256];
 	const char *remedy = ckpt_refusal(list, text, sizeof(text));
 
-	migrate_answer_error(remedy, text);
+	migrate_answer_retry(SUPERVISOR_CALLED, remedy, text);
 }
 
 /*
@@ -250,7 +250,7 @@ static void freeze(void)
 	if (!migration.terms.queues && drain_backlog() > 0 && !migration.terms.closed) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
-		migrate_answer_error("try again when the application is less busy",
+		migrate_answer_retry(SUPERVISOR_CALLED, "try again when the application is less busy",
 				     "the application does not accept its pending connections");
 		return;
 	}
@@ -273,7 +273,7 @@ static void freeze(void)
 
 /* ---- Messages from the CRIU worker ---- */
 
-static void dump_failed(const char *error, bool again)
+static void dump_failed(const char *error, json_t *message)
 {
 	char remedy[PATH_MAX + 32] =
 		"the application continues to run; `netctl migrate --dry-run` lists what blocks migration";
@@ -283,8 +283,10 @@ static void dump_failed(const char *error, bool again)
 			 (int)(strrchr(migration.dir, '/') - migration.dir), migration.dir);
 	worker_stop(&migration.holder);
 	migrate_thawed();
-	if (again)
+	if (json_is_true(json_object_get(message, "needs_all")))
 		refuse_needs_init(error);
+	else if (json_is_true(json_object_get(message, "momentary")))
+		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
 	else
 		migrate_answer_error(remedy, error);
 }
@@ -300,7 +302,7 @@ static void on_dump_message(json_t *message)
 	} else if (json_object_get(message, "held")) {
 		migrate_held(message);
 	} else if (error) {
-		dump_failed(error, json_is_true(json_object_get(message, "again")));
+		dump_failed(error, message);
 	} else if (json_object_get(message, "done") && run.state == RUN_FROZEN) {
 		worker_stop(&migration.holder);
 		migrate_thawed();

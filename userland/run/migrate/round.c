@@ -90,6 +90,14 @@ static void on_round_written(void)
 	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_bytes(path)));
 }
 
+static void retry_round(const char *text)
+{
+	finish();
+	drop();
+	migrate_answer_retry(SUPERVISOR_CALLED, "the application continues to run; try again", text);
+	migrate_answer_gave_up();
+}
+
 static void on_round_message(json_t *message)
 {
 	const char *error = json_string_value(json_object_get(message, "error"));
@@ -97,6 +105,8 @@ static void on_round_message(json_t *message)
 	worker_stop(&migration.holder);
 	if (migration.phase == SOURCE_ABORTED)
 		fail_round("", "the operation was aborted");
+	else if (json_is_true(json_object_get(message, "momentary")))
+		retry_round(error);
 	else if (error)
 		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
 				      : "the application continues to run; free some memory: the images are "

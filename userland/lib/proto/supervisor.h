@@ -288,7 +288,7 @@
 #define SUPERVISOR_LOCKS	"/run/netssi/lock"
 #define SUPERVISOR_TAKEN	5 /* netd's error code for a start: the name is taken */
 #define SUPERVISOR_NOT_ALONE	6 /* error code of `dump`: retry without "alone" */
-#define SUPERVISOR_CALLED	7 /* error code of `dump`: a local program has connected since `check` */
+#define SUPERVISOR_CALLED	7 /* error code of `round`, `ready` and `dump`: the obstacle may be momentary */
 #define SUPERVISOR_DRAINED	8 /* netd's error code for a start: the node is drained */
 #define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 

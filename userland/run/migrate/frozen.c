@@ -191,7 +191,7 @@ void migrate_held(json_t *message)
 	migrate_set_phase(SOURCE_UNDOES);
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
 	worker_tell(&migration.holder, "undo"); /* the worker's reply returns the state to running */
-	if (n == -EISCONN)
+	if (n == -EISCONN || n == -EBUSY || n == -EAGAIN || n == -EPERM) /* state that is new since `check` */
 		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
 	else
 		migrate_answer_error(remedy, error);

@@ -308,14 +308,19 @@ static __always_inline __u32 unix_flags(const struct open_socket *s, const struc
 	return flags;
 }
 
-static __always_inline void describe(struct open_socket *out, const struct file *file)
+/*
+ * The verifier checks a global function once. If this one were static, it would be checked for each state of
+ * the loop that calls it, which delays every supervisor's start by more than a second on Linux 6.18.
+ */
+__noinline int describe(struct open_socket *out, __u64 address)
 {
+	const struct file *file = (void *)address;
 	const struct inode *inode = BPF_CORE_READ(file, f_inode);
 	const struct socket *sock = BPF_CORE_READ(file, private_data);
 	const struct sock___open *sk;
 
-	if (!sock || BPF_CORE_READ(inode, i_sb, s_magic) != SOCKFS_MAGIC)
-		return;
+	if (!out || !sock || BPF_CORE_READ(inode, i_sb, s_magic) != SOCKFS_MAGIC)
+		return 0;
 	sk = (void *)BPF_CORE_READ(sock, sk);
 	out->inode = BPF_CORE_READ(inode, i_ino);
 	out->mode = BPF_CORE_READ(inode, i_mode);
@@ -332,6 +337,7 @@ static __always_inline void describe(struct open_socket *out, const struct file 
 	} else if (out->family == AF_UNIX) {
 		out->flags |= unix_flags(out, (void *)sk);
 	}
+	return 0;
 }
 
 __u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
@@ -368,7 +374,7 @@ static long visit_fd(__u32 i, struct walk *w)
 	file = file_at(w->table, fd);
 	if (!file)
 		return 0;
-	describe(&out, file);
+	describe(&out, (__u64)file);
 	/* If the fd was closed meanwhile, the record may have been read from freed memory. */
 	if (file_at(w->table, fd) != file)
 		return 0;

@@ -19,13 +19,15 @@
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
 
-#define YIELD_MS 2000 /* how long a standby that would break --apart leaves the name to the others */
+/* How long a standby leaves the name to the others if it would break --apart, or if its node has lost a link. */
+#define YIELD_MS 2000
 
 #define SUPERVISOR_GONE "the supervisor disconnected"
 
@@ -358,7 +360,9 @@ static void start_claim(struct start *s)
 		start_forbid(s, verdict);
 		return;
 	}
-	if (verdict != RULES_ALLOW && standby_yields(s)) {
+	if ((verdict != RULES_ALLOW ||
+	     (is_standby(s) && links_cut_off(n->datapath, member_self(n->member)))) &&
+	    standby_yields(s)) {
 		start_step(s, START_POSTPONED);
 		return;
 	}

@@ -18,6 +18,7 @@
 #include <ssi/dip_steer.h>
 
 #include "userland/netd/datapath/datapath_groups.h"
+#include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -59,11 +60,12 @@ static struct netd *netd_of(const struct claims_groups *g)
 /* ---- backends ---- */
 
 /* Returns the backend's weight, or 0 if it cannot serve new clients right now or is about to leave. */
-static uint16_t weight_of(struct netd *n, const struct port_value *v)
+static uint16_t weight_of(struct netd *n, const struct port_key *k, const struct port_value *v)
 {
 	struct app_value a;
 
 	if (v->flags & PORT_QUIET || !v->share || member_drained(n->member, v->node) ||
+	    links_cut_off(n->datapath, v->node) & 1u << k->vip ||
 	    (objects_app(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
 		return 0;
 	return (uint16_t)(v->share - 1);
@@ -90,7 +92,7 @@ static void members_of(struct netd *n, const struct port_key *k, struct members 
 		object_read(obj, &v, sizeof(v));
 		m->of[m->n++] = (struct ring_member){.member = ((const struct port_key *)obj->key)->node,
 						     .node = v.node,
-						     .weight = weight_of(n, &v)};
+						     .weight = weight_of(n, k, &v)};
 		m->flags = v.flags;
 	}
 }
@@ -540,8 +542,8 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 static const struct kddm_linker app_linker = {.update = app_updated};
 
-/* The drain state of a node may have changed. */
-static void conf_inserted(void *arg, const struct kddm_object *obj)
+/* A node may have been drained or resumed, or have lost or regained a link. */
+static void conf_changed(void *arg, const struct kddm_object *obj)
 {
 	any_reset(arg);
 }
@@ -551,7 +553,8 @@ static void conf_updated(void *arg, const struct kddm_object *old, const struct 
 	any_reset(arg);
 }
 
-static const struct kddm_linker conf_linker = {.insert = conf_inserted, .update = conf_updated};
+static const struct kddm_linker conf_linker = {
+	.insert = conf_changed, .update = conf_updated, .remove = conf_changed};
 
 int claims_group_start(struct claims *c)
 {

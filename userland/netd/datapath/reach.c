@@ -320,6 +320,8 @@ static void on_tick(void *arg)
 
 struct reach_fault reach_fault_of(const struct datapath *dp, const struct vip *v)
 {
+	if (v->link_lost)
+		return (struct reach_fault){REACH_LINK, "the interface has no link"};
 	return dp->reach ? dp->reach->series[v->value.index].fault : (struct reach_fault){};
 }
 

@@ -32,6 +32,7 @@ enum reach_cause {
 	REACH_ROUTING,
 	REACH_RESOLUTION,
 	REACH_CONFLICT,
+	REACH_LINK, /* known without a test */
 	REACH_CAUSES,
 };
 

@@ -26,6 +26,7 @@ static const struct {
 		{"resolution",
 		 "check arp_ignore (at most 2), arp_filter, and the filters of the nodes and the switch"},
 	[REACH_CONFLICT] = {"conflict", "remove the address from the host with that MAC"},
+	[REACH_LINK] = {"link", "check the cable, the switch port and `ip link` on that node"},
 };
 
 const char *reach_cause_name(enum reach_cause cause)

@@ -390,6 +390,18 @@ static void expose_failed(struct datapath *dp, struct vip *v, bool fresh, int er
 		snprintf(v->state, sizeof(v->state), "%s", dp->error);
 }
 
+/* Attaching XDP may reset the NIC, which is no fault. The end of the turn checks the link again. */
+static void set_link_lost(struct datapath *dp, struct vip *v, bool lost)
+{
+	if (lost == v->link_lost || (lost && dp->xdp_turn.step == TURN_LINK))
+		return;
+	v->link_lost = lost;
+	if (lost)
+		log_err("the interface of %s has no link: clients cannot reach this node", vip_text(v));
+	else
+		log_notice("the interface of %s has a link again", vip_text(v));
+}
+
 enum exposure { EXPOSE_NOT, EXPOSE_FIRST, EXPOSE_AGAIN };
 
 /* The first step of bringing up or repairing a VIP: its interface, BPF table entry and programs. */
@@ -409,6 +421,7 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 		return EXPOSE_NOT;
 	}
 	if ((err && err != -EINTR) || !link.up) {
+		set_link_lost(dp, v, v->link_lost || v->exposed || (link.index && !link.up));
 		withdraw(dp, v);
 		v->link = (struct rtnl_link){};
 		snprintf(v->state, sizeof(v->state), "%.200s",
@@ -419,6 +432,7 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	if (v->exposed && (v->link.index != link.index || strcmp(v->link.name, link.name)))
 		withdraw(dp, v);
 	fresh = !v->exposed;
+	set_link_lost(dp, v, !link.carrier);
 	v->link = link;
 	v->own = own;
 	v->far = far;
@@ -536,7 +550,7 @@ static void report_serving(struct datapath *dp)
 	if (datapath_state_busy(dp->state))
 		return;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		serving &= !dp->vips[i].used || dp->vips[i].exposed;
+		serving &= !dp->vips[i].used || (dp->vips[i].exposed && !dp->vips[i].link_lost);
 	member_set_serving(dp->netd->member, serving);
 }
 

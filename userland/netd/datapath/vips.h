@@ -27,6 +27,7 @@ struct vip {
 	uint32_t flags;		 /* DIP_VIP_* as written to the BPF tables */
 	enum vip_hooks hooks;	 /* data path of the interface, while exposed */
 	const char *xdp;	 /* "native" or "none" */
+	bool link_lost;		 /* the interface is down, has no carrier or has vanished */
 	bool xdp_waits;		 /* XDP is attached in this node's next turn */
 	uint64_t rests_until_ms; /* uv_now() until which retries back off after a failure */
 	uint64_t added_ms;	 /* uv_now() when it was added; 0 if it existed when netd started */

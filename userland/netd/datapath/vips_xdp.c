@@ -388,6 +388,7 @@ static void on_tick(void *arg)
 		if (advance_turn(dp)) {
 			step(dp, TURN_NONE);
 			submit(dp, turn, false);
+			datapath_settle(dp);
 		}
 		return;
 	}

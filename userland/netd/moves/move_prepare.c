@@ -16,6 +16,7 @@
 #include "move_target.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/streams/streams.h"
@@ -55,6 +56,9 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	if (datapath_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
 				    datapath_error(n->datapath));
+	if (links_cut_off(n->datapath, member_self(n->member)) & links_used_by(n->datapath, app))
+		return answer_error("choose another node, or repair the link; see `netctl status`",
+				    "the VIP's interface has no link on the node");
 	if (!datapath_serves(n->datapath, app))
 		return answer_error("try again in a moment", "the VIP is not configured on the node yet");
 	return NULL;

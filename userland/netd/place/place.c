@@ -7,6 +7,7 @@
 
 #include "balance.h"
 #include "drain.h"
+#include "evacuate.h"
 #include "load.h"
 #include "migrate_auto.h"
 #include "policy.h"
@@ -202,5 +203,6 @@ int place_start(struct netd *n)
 	ctl_register(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	ctl_register(n->ctl, "load", CTL_MEMBER, ctl_load, n);
 	migrate_auto_start(n);
+	evacuate_start(n);
 	return load_start(n) ?: drain_start(n) ?: balance_start(n);
 }

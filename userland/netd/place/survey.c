@@ -10,6 +10,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
@@ -86,7 +87,8 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 
 	snprintf(node->name, sizeof(node->name), "%s", info->name);
 	node->number = info->number;
-	node->closed = (info->flags & NODE_AWAY) || member_drained(n->member, info->number);
+	node->closed = (info->flags & NODE_AWAY) || member_drained(n->member, info->number) ||
+		       links_cut_off(n->datapath, info->number);
 	node->cpus = (unsigned int)load_number(sample, "cpus");
 	node->memory_total = (uint64_t)load_number(sample, "memory_total");
 	node->cpu = load_number(sample, "cpu");

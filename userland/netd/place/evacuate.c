@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * A round handles the affected applications one at a time. Each is migrated if its rules allow automatic
+ * migrations. Otherwise, or if no node takes it, it is terminated, provided that a standby waits on a node
+ * with a link. Nothing flaps: a round starts only after other nodes have been better off for a while, they
+ * are the only targets, and no application returns when the link does.
+ */
+#include "evacuate.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "place.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/datapath/links.h"
+#include "userland/netd/host/beat.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/moves/move.h"
+
+#define CHECK_MS     500
+#define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
+#define REPEAT_MS    30000 /* the longest wait between rounds */
+#define TARGETS	     4	   /* further refusals are unlikely to depend on the target */
+#define ASK_MS	     2000
+
+static struct {
+	struct beat check;
+	uint64_t due_ms; /* uv_now() of the next round; 0 while no VIP is cut off */
+	unsigned int wait_ms;
+	json_t *handled; /* {APP: true} during a round, otherwise NULL */
+	char app[APP_NAME_MAX];
+	uint32_t tried[TARGETS];
+	size_t n_tried;
+} evacuation;
+
+static void next_app(struct netd *n);
+
+static uint32_t cut_off(struct netd *n)
+{
+	return n->datapath && member_status(n->member) == MEMBER_LIVE
+		       ? links_cut_off(n->datapath, member_self(n->member))
+		       : 0;
+}
+
+/* Every step checks this again, because the link may have returned meanwhile. */
+static bool is_affected(struct netd *n, const char *app, struct app_value *v)
+{
+	struct move_value m;
+
+	return objects_app(&n->sets, app, v, NULL) && v->node == member_self(n->member) &&
+	       v->state == APP_RUNNING && !(v->flags & APP_FROZEN) &&
+	       (!objects_move(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
+	       cut_off(n) & links_used_by(n->datapath, app);
+}
+
+static bool can_serve(struct netd *n, uint32_t node)
+{
+	return !(links_used_by(n->datapath, evacuation.app) & ~links_working(n->datapath, node));
+}
+
+/* ---- failover ---- */
+
+static bool has_useful_standby(struct netd *n, json_t *answers)
+{
+	json_t *answer, *row;
+	const char *name;
+	size_t i;
+
+	json_object_foreach(answers, name, answer)
+	{
+		uint32_t node = member_find(n->member, name);
+
+		json_array_foreach(json_object_get(answer, "waiting"), i, row)
+		{
+			if (!strcmp(json_string_value(json_object_get(row, "app")) ?: "", evacuation.app) &&
+			    can_serve(n, node) && !member_drained(n->member, node))
+				return true;
+		}
+	}
+	return false;
+}
+
+static void on_standbys(void *arg, json_t *answers)
+{
+	struct netd *n = arg;
+	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), evacuation.app) : NULL;
+	struct app_value v;
+
+	if (k && is_affected(n, evacuation.app, &v) && has_useful_standby(n, answers)) {
+		log_warn("terminating application %s, so that a standby with a link takes over",
+			 evacuation.app);
+		supervisor_call(
+			k,
+			json_pack("{ss ss}", "op", "refuse", "text",
+				  "the VIP's interface has no link on this node; a standby takes over"),
+			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+	}
+	next_app(n);
+}
+
+static void fail_over(struct netd *n)
+{
+	json_t *request = json_object();
+
+	datapath_ask(n->datapath, 0, "apps-waiting", request, ASK_MS, on_standbys, n);
+	json_decref(request);
+}
+
+/* ---- migration ---- */
+
+static void try_target(struct netd *n);
+
+static void on_migrated(void *arg, int status, json_t *answer)
+{
+	const char *error = json_string_value(json_object_get(answer, "error"));
+	struct netd *n = arg;
+
+	if (json_is_true(json_object_get(answer, "busy")) || (!status && !error)) {
+		next_app(n);
+		return;
+	}
+	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
+		 member_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
+		 error ?: answer_why(status, NULL));
+	try_target(n);
+}
+
+static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
+{
+	struct netd *n = arg;
+	struct app_value v;
+	json_t *request;
+
+	if (!is_affected(n, evacuation.app, &v)) {
+		next_app(n);
+		return;
+	}
+	if (!node) {
+		fail_over(n);
+		return;
+	}
+	log_notice("migrating application %s to %s, which has a link", evacuation.app,
+		   member_name(n->member, node));
+	evacuation.tried[evacuation.n_tried++] = node;
+	request = json_pack("{ss si}", "app", evacuation.app, "node", (int)node);
+	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
+	json_decref(request);
+}
+
+static void close_useless(void *arg, struct plan *p)
+{
+	for (size_t i = 0; i < p->n_nodes; i++) {
+		p->nodes[i].closed |= !can_serve(arg, p->nodes[i].number);
+		for (size_t t = 0; t < evacuation.n_tried; t++)
+			p->nodes[i].closed |= p->nodes[i].number == evacuation.tried[t];
+	}
+}
+
+static void try_target(struct netd *n)
+{
+	const struct place_query query = {.app = evacuation.app,
+					  .occasion = RULES_DRAIN,
+					  .adjust = close_useless,
+					  .done = on_chosen,
+					  .arg = n};
+	struct app_value v;
+
+	if (!is_affected(n, evacuation.app, &v))
+		next_app(n);
+	else if (evacuation.n_tried < TARGETS &&
+		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
+		place_choose(n, &query);
+	else
+		fail_over(n);
+}
+
+/* ---- rounds ---- */
+
+static void next_app(struct netd *n)
+{
+	const struct kddm_object *obj;
+	struct app_value v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		objects_name(obj, evacuation.app);
+		if (json_object_get(evacuation.handled, evacuation.app) ||
+		    !is_affected(n, evacuation.app, &v))
+			continue;
+		json_object_set_new(evacuation.handled, evacuation.app, json_true());
+		evacuation.n_tried = 0;
+		try_target(n);
+		return;
+	}
+	evacuation.wait_ms = json_object_size(evacuation.handled) ? MIN(2 * evacuation.wait_ms, REPEAT_MS)
+								  : HOLD_DOWN_MS;
+	evacuation.due_ms = uv_now(n->loop) + evacuation.wait_ms;
+	json_decref(evacuation.handled);
+	evacuation.handled = NULL;
+}
+
+static void on_check(void *arg)
+{
+	struct netd *n = arg;
+
+	if (evacuation.handled)
+		return;
+	if (!cut_off(n)) {
+		evacuation.due_ms = 0;
+	} else if (!evacuation.due_ms) {
+		evacuation.wait_ms = HOLD_DOWN_MS;
+		evacuation.due_ms = uv_now(n->loop) + evacuation.wait_ms;
+	} else if (uv_now(n->loop) >= evacuation.due_ms && (evacuation.handled = json_object())) {
+		next_app(n);
+	}
+}
+
+void evacuate_start(struct netd *n)
+{
+	evacuation.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
+	beat_start(&evacuation.check);
+}

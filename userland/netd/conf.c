@@ -36,6 +36,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CO
 	KEY(CONF_WORD, local_tcp)    \
 	KEY(CONF_TEXT, metrics)      \
 	KEY(CONF_WORD, datapath)     \
+	KEY(CONF_TEXT, watchdog)     \
 	KEY(CONF_WORD, exec)         \
 	KEY(CONF_WORD, xdp)
 
@@ -135,6 +136,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 	}
 	if (strcmp(c->exec, "yes") && strcmp(c->exec, "no")) {
 		log_err("%s: exec \"%s\" is not yes or no", path, c->exec);
+		return -EINVAL;
+	}
+	if (*c->watchdog && strncmp(c->watchdog, "/dev/", 5)) {
+		log_err("%s: watchdog \"%s\" is not a device such as /dev/watchdog", path, c->watchdog);
 		return -EINVAL;
 	}
 	if (strcmp(c->xdp, "auto") && strcmp(c->xdp, "turns") && strcmp(c->xdp, "off")) {

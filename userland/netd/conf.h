@@ -27,9 +27,10 @@ struct netd_conf {
 	char metrics[64]; /* listen address of the metrics endpoint, "" = off */
 	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */
 	char datapath[16];
-	char xdp[8];   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
-	char exec[8];  /* "yes" or "no": whether `netctl exec` may run commands on this node */
-	bool insecure; /* command line only */
+	char xdp[8];	   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
+	char exec[8];	   /* "yes" or "no": whether `netctl exec` may run commands on this node */
+	char watchdog[64]; /* watchdog device, "" = none */
+	bool insecure;	   /* command line only */
 };
 
 /*

@@ -25,9 +25,11 @@
 #include "paths.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/ipsec.h"
 #include "userland/lib/loaders/loopback.h"
+#include "userland/lib/proto/fence_record.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/bpf/dip_module.h"
@@ -43,6 +45,7 @@
 #define MODULE_POLL_MS	 50
 #define MODULE_NOTICE_MS 2000
 #define MODULE_WAIT_MS	 30000
+#define FENCE_EXIT_TRIES 1000 /* of 10 ms each */
 
 static bool failed;
 
@@ -169,6 +172,23 @@ static void remove_cgroup(const char *dir, int depth)
 		dir, dir);
 }
 
+/* Applications that still exist stay fenced, because other nodes may replace them. */
+static void stop_fence(const char *slice)
+{
+	struct fence_file f;
+
+	if (access(FENCE_RECORD, F_OK) || cgroup_shows(slice, "cgroup.events", "populated 1") ||
+	    fence_file_open(&f, FENCE_NETD) < 0)
+		return;
+	fence_set_deadline(f.record, FENCE_NO_DEADLINE);
+	for (int i = 0; i < FENCE_EXIT_TRIES && fence_party_runs(&f, FENCE_GUARD); i++)
+		usleep(10000);
+	if (fence_party_runs(&f, FENCE_GUARD))
+		report(-ETIMEDOUT, "ssi-fence");
+	else
+		unlink(FENCE_RECORD);
+}
+
 static void remove_cgroups(void)
 {
 	const char *root = cgroup_root();
@@ -177,6 +197,7 @@ static void remove_cgroups(void)
 	if (!root)
 		return;
 	snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP, root);
+	stop_fence(dir);
 	remove_cgroup(dir, 4);
 }
 

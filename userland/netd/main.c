@@ -26,6 +26,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/fence.h"
 #include "userland/netd/apps/freeze.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/checkpoints/checkpoint.h"
@@ -96,6 +97,7 @@ static void on_lease(void *arg, uint64_t expiry_ns)
 	struct netd *n = arg;
 
 	datapath_lease(n->datapath, expiry_ns);
+	fence_lease(n, expiry_ns);
 }
 
 static void on_ready(void *arg)
@@ -117,7 +119,7 @@ static void on_fenced(void *arg)
 
 	log_err("this node was declared dead: terminating its applications and connections");
 	datapath_fence(n->datapath);
-	apps_fence(n);
+	fence_terminate_all(n);
 }
 
 static void on_status(void *arg, enum member_status status)
@@ -130,7 +132,8 @@ static void on_status(void *arg, enum member_status status)
 		ctl_quorum(n->ctl);
 	if (status == MEMBER_IDLE) { /* the node left the cluster, which released its application names */
 		datapath_leave(n->datapath);
-		apps_fence(n);
+		fence_terminate_all(n);
+		fence_lift();
 		streams_leave();
 	}
 }
@@ -270,6 +273,7 @@ static void on_stopped(void *arg)
 	metrics_stop(n);
 	trace_stop(n);
 	moves_stop(n);
+	fence_stop();
 	apps_stop(n);
 	claims_stop(n);
 	datapath_stop(n);
@@ -410,6 +414,7 @@ static int start_parts(struct netd *n)
 		const char *name;
 		int (*start)(struct netd *n);
 	} parts[] = {
+		{"fencing", fence_start},
 		{"control socket", start_ctl},
 		{"membership", start_member},
 		{"data path", start_datapath},

@@ -82,6 +82,22 @@ static void stop_self(void)
 	raise(SIGSTOP);
 }
 
+/* A fenced application cannot exit in an orderly way, so the user may insist. Returns true if it was killed. */
+static bool kill_if_fenced(void)
+{
+	static bool told;
+
+	if (!cgroup_is_fenced(run.space.cgroup))
+		return told = false;
+	if (told)
+		return run.space.init > 0 && kill(run.space.init, SIGKILL) == 0;
+	run_say("%s is frozen because this node has no lease, and gets the signal when the lease returns; "
+		"repeat the signal to kill it now",
+		run.opts.name);
+	told = true;
+	return false;
+}
+
 /* Forwards a signal sent to this process or relayed by the user's supervisor on another node. */
 static void pass_signal(int sig)
 {
@@ -102,6 +118,8 @@ static void take_signal(int sig)
 			run_end(-sig);
 		return;
 	}
+	if ((sig == SIGTERM || sig == SIGINT) && run.state != RUN_FROZEN && kill_if_fenced())
+		return;
 	pass_signal(sig);
 	if (sig == SIGTSTP)
 		want_stop();

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-run_srcs := $(filter-out userland/run/init.c,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
+run_srcs := $(filter-out userland/run/init.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
 $(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lssl -lcrypto -lsystemd -lmnl -lbpf -lelf -lz)
 INSTALL_BIN += $(O)/bin/ssi-run
 
@@ -10,3 +10,7 @@ $(O)/obj/userland/run/init.o: CFLAGS += -g0
 $(O)/obj/userland/run/init.o: HARDEN :=
 $(O)/bin/ssi-init: LDFLAGS := -g -s
 INSTALL_LIBEXEC += $(O)/bin/ssi-init
+
+$(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) userland/run/base/cgroup.c userland/run/base/systemd.c,\
+	$(O)/lib/ssi.a -ljansson -lsystemd)
+INSTALL_SBIN += $(O)/bin/ssi-fence

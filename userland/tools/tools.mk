@@ -13,7 +13,7 @@ $(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NE
 $(call prog,ssi-rsh,userland/tools/exec/rsh.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
 INSTALL_BIN += $(O)/bin/netctl $(O)/bin/ssi-rsh
 INSTALL_COMPLETION += $(addprefix userland/tools/completion/,netctl ssi-rsh ssi-run netd)
-INSTALL_MAN += $(addprefix docs/man/,netctl.8 netd.8 netd.conf.5 ssi-rsh.1 ssi-run.1 ssi-streams.8)
+INSTALL_MAN += $(addprefix docs/man/,netctl.8 netd.8 netd.conf.5 ssi-rsh.1 ssi-run.1 ssi-streams.8 ssi-fence.8)
 INSTALL_OTHER += 0644:userland/tools/exec/clustershell.conf:$(prefix)/share/netssi/clustershell.conf
 # Install netctl as ssictl too, for systems that have another program called netctl.
 INSTALL_LINKS += netctl:$(prefix)/bin/ssictl netctl:$(prefix)/share/bash-completion/completions/ssictl

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Cleans up the cgroup of an application whose supervisor was killed. This is needed only without systemd,
- * which removes empty scopes itself. The processes may still be exiting, so removal is retried for a while.
- * The cgroup is kept if a new supervisor appears.
+ * Acts on the cgroups of applications without involving their supervisors.
  */
 #include "app_cgroup.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,9 +15,9 @@
 #include "apps.h"
 #include "supervisors.h"
 #include "userland/lib/proto/app_scope.h"
-#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 
 #define RETRY_MS 50
@@ -59,32 +57,68 @@ static void try_remove_cgroup(uv_timer_t *t)
 	uv_close((uv_handle_t *)t, drop_free);
 }
 
-static int write_cgroup_file(const char *name, const char *file, const char *text)
-{
-	const char *root = cgroup_root();
-	char path[PATH_MAX + 128];
-	_close_ int fd = -1;
-
-	snprintf(path, sizeof(path), "%s/" NETD_CGROUP "/%s/%s", root ?: "", app_scope(name).name, file);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	return fd < 0 || write(fd, text, 1) != 1 ? -errno : 0;
-}
-
 /*
  * Freeze the cgroup until every process has SIGKILL pending. Otherwise, if CRIU died first, the processes
  * that it had stopped would briefly resume.
  */
-void app_cgroup_kill(const char *name)
+static void kill_scope(const char *dir)
 {
 	int err;
 
-	write_cgroup_file(name, "cgroup.freeze", "1");
-	err = write_cgroup_file(name, "cgroup.kill", "1");
-	write_cgroup_file(name, "cgroup.freeze", "0");
+	cgroup_write(dir, "cgroup.freeze", "1");
+	err = cgroup_write(dir, "cgroup.kill", "1");
 	if (err < 0)
-		log_err("cannot kill application %s: %s", name, strerror(-err));
+		log_err("cannot kill the processes of %s: %s", dir, strerror(-err));
+	else
+		cgroup_write(dir, "cgroup.freeze", "0");
 }
 
+void app_cgroup_kill(const char *name)
+{
+	char dir[PATH_MAX];
+
+	app_cgroup_path(name, dir);
+	kill_scope(dir);
+}
+
+static void each_scope(void (*fn)(const char *dir))
+{
+	char pattern[PATH_MAX];
+	glob_t scopes;
+
+	snprintf(pattern, sizeof(pattern), "%.3000s/" NETD_CGROUP "/*.scope", cgroup_root() ?: "");
+	if (glob(pattern, GLOB_NOSORT, NULL, &scopes) != 0)
+		return;
+	for (size_t i = 0; i < scopes.gl_pathc; i++)
+		fn(scopes.gl_pathv[i]);
+	globfree(&scopes);
+}
+
+static void freeze_scope(const char *dir)
+{
+	cgroup_write(dir, "cgroup.freeze", "1");
+}
+
+void app_cgroup_freeze_all(void)
+{
+	each_scope(freeze_scope);
+}
+
+static void kill_if_frozen(const char *dir)
+{
+	if (cgroup_shows(dir, "cgroup.freeze", "1"))
+		kill_scope(dir);
+}
+
+void app_cgroup_kill_frozen(void)
+{
+	each_scope(kill_if_frozen);
+}
+
+/*
+ * systemd removes empty scopes itself. Without it, the processes may still be exiting, so removal is retried
+ * for a while. The cgroup is kept if a new supervisor appears.
+ */
 void app_cgroup_drop(struct netd *n, const char *name)
 {
 	struct drop *d = sd_booted() > 0 ? NULL : calloc(1, sizeof(*d));

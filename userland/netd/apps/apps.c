@@ -317,47 +317,6 @@ void apps_reconcile(struct netd *n)
 	starts_wake(n);
 }
 
-static const char *new_owner_name(struct netd *n, const char *name)
-{
-	struct move_value m;
-	struct app_value v;
-	bool moves = objects_move(&n->sets, name, &m, NULL), known = objects_app(&n->sets, name, &v, NULL);
-	uint32_t node = name_taken_by(member_self(n->member), moves ? &m : NULL, known ? &v : NULL);
-
-	return node ? member_name(n->member, node) : NULL;
-}
-
-/*
- * If the supervisor fails to terminate the application, for whatever reason, kill the cgroup directly.
- * Another node may own the name by now.
- */
-static void on_fence_reply(void *arg, int status, json_t *ok, json_t *error)
-{
-	_free_ char *name = arg;
-
-	(void)ok;
-	if ((status < 0 || error) && status != -ENOTCONN && name)
-		app_cgroup_kill(name);
-}
-
-static void fence_one(struct netd *n, const char *name)
-{
-	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
-
-	if (!k)
-		return;
-	log_err("terminating application %s: this node was cut off or left the cluster, and another "
-		"node may have taken it over",
-		name);
-	supervisor_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1,
-			SUPERVISOR_MS, on_fence_reply, strdup(name));
-}
-
-void apps_fence(struct netd *n)
-{
-	supervisors_each(n->apps->supervisors, n, fence_one);
-}
-
 int apps_start(struct netd *n, const struct apps_events *events)
 {
 	struct apps *a = calloc(1, sizeof(*a));

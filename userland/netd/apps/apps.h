@@ -41,11 +41,6 @@ void apps_stop(struct netd *n);
 void apps_reconcile(struct netd *n);
 /* True once apps_reconcile() has run. From then on the replicated tables can be trusted. */
 bool apps_settled(const struct netd *n);
-/*
- * Terminate all local applications after this node was declared dead. Other nodes may have taken them over,
- * so this must happen before the node sends traffic again.
- */
-void apps_fence(struct netd *n);
 
 /* Release the name if this node still owns it. */
 void apps_release(struct netd *n, const char *name);

@@ -13,6 +13,7 @@
 #include "userland/netd/apps/app_health.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/fence.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -57,7 +58,7 @@ static void check_member(struct netd *n, const struct member_cluster *c, json_t 
 			"bring back the missing nodes or the network to them (`netctl nodes` shows their "
 			"last known state); if they are permanently lost, run `netctl recover`",
 			"no quorum as seen from this node: it holds no lease and does not respond on the "
-			"VIPs");
+			"VIPs, and its applications are frozen");
 	else if (c->leaderless && !c->failure)
 		problem(problems, "warning",
 			"if this persists, bring back the missing nodes or the network to them",
@@ -292,6 +293,7 @@ json_t *ctl_status_object(struct netd *n)
 	add_cluster(n, &c, o);
 	add_counts(n, o);
 	check_member(n, &c, problems);
+	fence_problems(n, problems);
 	pauses = pause_list(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);

@@ -18,6 +18,7 @@
 #include "userland/run/app/control.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
+#include "userland/run/base/cgroup.h"
 
 #define START_MS     60000 /* startup grace period until the first successful check */
 #define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
@@ -46,6 +47,7 @@ static struct {
 	char said[4096];     /* tail of the probe's output */
 	size_t len;
 	bool end_wanted;
+	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
 } health = {.output = {.fd = -1}};
 
 json_t *health_json(void)
@@ -82,6 +84,11 @@ static bool is_command(void)
 	int port;
 
 	return health_kind(run.opts.health.what, &port, &path, &why) == HEALTH_COMMAND;
+}
+
+static bool is_fenced(void)
+{
+	return cgroup_is_fenced(run.space.cgroup);
 }
 
 static bool is_starting(void)
@@ -190,7 +197,7 @@ static void stop_probe(void)
 	forget_probe();
 	if (!pid)
 		return;
-	for (int i = 0; i < GONE_TRIES && space_kill(&run.space, pid, SIGTERM) == 0; i++)
+	for (int i = 0; i < GONE_TRIES && !is_fenced() && space_kill(&run.space, pid, SIGTERM) == 0; i++)
 		usleep(1000);
 	space_kill(&run.space, -pid, SIGKILL);
 }
@@ -243,7 +250,7 @@ bool health_child_ended(pid_t pid, int status)
 		return false;
 	last_output_line(why);
 	forget_probe();
-	if (is_unknown(status))
+	if (is_unknown(status) || (health.fenced && status))
 		schedule_probe();
 	else if (*why || !WIFEXITED(status))
 		record_result(status == 0, why);
@@ -258,15 +265,23 @@ static void on_probe_timeout(struct timer *t)
 {
 	char why[WHY_MAX];
 
-	(void)t;
+	if (is_fenced()) {
+		health.fenced = true;
+		loop_timer(t, run.opts.health.timeout_ms);
+		return;
+	}
 	stop_probe();
+	if (health.fenced) {
+		schedule_probe();
+		return;
+	}
 	snprintf(why, sizeof(why), "no response within %.3g s", run.opts.health.timeout_ms / 1000.0);
 	record_result(false, why);
 }
 
 static bool may_probe(void)
 {
-	if (run.state != RUN_RUNNING || run.opts.data_node[0]) {
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || is_fenced()) {
 		health.running_since = 0;
 		return false;
 	}
@@ -305,6 +320,7 @@ static void start_probe(struct timer *t)
 		return;
 	}
 	health.probe = pid;
+	health.fenced = false;
 	loop_timer(&limit, run.opts.health.timeout_ms);
 }
 

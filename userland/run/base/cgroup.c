@@ -14,6 +14,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
@@ -23,7 +24,6 @@
 
 #define DRAIN_UNIT	   "netssi-drain.service"
 #define DRAIN_PATH	   MANAGER_PATH "/unit/netssi_2ddrain_2eservice"
-#define SLICE		   "ssi.slice"
 #define OWN_MOUNT	   "/run/netssi/cgroup2"
 #define JOB_TIMEOUT_US	   60000000   /* systemd may be busy booting or reloading units */
 #define APP_STOP_US	   1200000000 /* it exits with its supervisor unless it hangs in the kernel */
@@ -69,12 +69,15 @@ static int make_scope(const char *path, pid_t pid)
 {
 	char dir[1200];
 
-	snprintf(dir, sizeof(dir), "%s/" SLICE, cgroup_mount());
+	snprintf(dir, sizeof(dir), "%s/" CGROUP_SLICE, cgroup_mount());
 	if (mkdir(dir, 0755) < 0 && errno != EEXIST)
 		return -errno;
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
 	if (mkdir(dir, 0755) < 0 && errno != EEXIST)
 		return -errno;
+	if (!cgroup_shows(dir, "cgroup.events",
+			  "populated 1")) /* a killed predecessor may have left it frozen */
+		cgroup_write(dir, "cgroup.freeze", "0");
 	return join(path, pid);
 }
 
@@ -140,7 +143,7 @@ static bool is_draining(sd_bus *bus)
 static int call_start_scope(sd_bus *bus, const char *unit, const char *slice, pid_t pid,
 			    sd_bus_message **reply, sd_bus_error *error)
 {
-	uint64_t stop_us = strcmp(slice, SLICE) == 0 ? APP_STOP_US : SUPERVISOR_STOP_US;
+	uint64_t stop_us = strcmp(slice, CGROUP_SLICE) == 0 ? APP_STOP_US : SUPERVISOR_STOP_US;
 	_cleanup_(message_unref) sd_bus_message *m = NULL;
 	int r;
 
@@ -214,9 +217,9 @@ int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t 
 		return -ENOENT;
 	}
 	snprintf(unit, sizeof(unit), "%s", app_scope(name).name);
-	snprintf(path, size, SLICE "/%s", unit);
+	snprintf(path, size, CGROUP_SLICE "/%s", unit);
 	if (sd_booted() > 0) {
-		err = systemd_scope(unit, SLICE, pid);
+		err = systemd_scope(unit, CGROUP_SLICE, pid);
 		if (err == 0)
 			err = scope_of(pid, path, size);
 	} else {
@@ -243,6 +246,17 @@ void cgroup_remove(const char *path)
 	rmdir(dir);
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
 	rmdir(dir);
+}
+
+bool cgroup_is_fenced(const char *path)
+{
+	char slice[1200], scope[1200];
+
+	if (!*path)
+		return false;
+	snprintf(slice, sizeof(slice), "%s/" CGROUP_SLICE, cgroup_mount());
+	snprintf(scope, sizeof(scope), "%s/%s", cgroup_mount(), path);
+	return cgroup_shows(slice, "cgroup.freeze", "1") || cgroup_shows(scope, "cgroup.freeze", "1");
 }
 
 int cgroup_leave(const char *name)

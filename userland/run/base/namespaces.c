@@ -293,10 +293,14 @@ pid_t space_run_below(struct space *s, space_fn *above, space_fn *fn, const char
 	return run_in(s, above, fn, blob, fds, n, SPACE_APART);
 }
 
+static int kill_from_outside(const struct space *s, pid_t pid, int sig);
+
 int space_kill(struct space *s, pid_t pid, int sig)
 {
 	static struct request r;
 
+	if (s->init > 0 && cgroup_is_fenced(s->cgroup))
+		return kill_from_outside(s, pid, sig);
 	r.op = REQUEST_KILL;
 	r.pid = pid;
 	r.sig = sig;
@@ -489,6 +493,25 @@ static void scan_all(struct pids *p, pid_t init)
 	}
 	if (d)
 		closedir(d);
+}
+
+/* Does the work of a frozen PID 1. The signal stays pending until the thaw, unless it is fatal. */
+static int kill_from_outside(const struct space *s, pid_t pid, int sig)
+{
+	struct pids p = {0};
+	int err = -ESRCH;
+
+	if (walk_children(&p, s->init) < 0)
+		scan_all(&p, s->init);
+	pids_add(&p, s->init);
+	for (size_t i = 0; i < p.n; i++) {
+		pid_t group = 0, session, inner = fds_inner_ids(p.list[i], &group, &session);
+
+		if ((pid < 0 ? -group : inner) == pid && kill(p.list[i], sig) == 0)
+			err = 0;
+	}
+	free(p.list);
+	return err;
 }
 
 /* CRIU and its helpers share the session or process group of the worker that runs them. */

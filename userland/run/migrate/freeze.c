@@ -8,7 +8,6 @@
 #include "userland/run/migrate/freeze.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "ckpt/processes.h"
+#include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -31,12 +31,10 @@
 
 static int write_to(const char *cgroup, const char *file, const char *text)
 {
-	char path[1400];
-	_close_ int fd = -1;
+	char dir[1400];
 
-	snprintf(path, sizeof(path), "%s/%s/%s", cgroup_mount(), cgroup, file);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	return fd < 0 || write(fd, text, strlen(text)) < 0 ? -errno : 0;
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), cgroup);
+	return cgroup_write(dir, file, text);
 }
 
 static int move_to(const char *cgroup, pid_t pid)
@@ -83,12 +81,10 @@ static int move_all_into(const char *cgroup)
 
 static bool cgroup_is_frozen(const char *cgroup)
 {
-	char path[1400], text[128] = "";
-	_close_ int fd = -1;
+	char dir[1400];
 
-	snprintf(path, sizeof(path), "%s/%s/cgroup.events", cgroup_mount(), cgroup);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && strstr(text, "frozen 1");
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), cgroup);
+	return cgroup_shows(dir, "cgroup.events", "frozen 1");
 }
 
 static void thaw_cgroup(const char *cgroup)

@@ -1,0 +1,98 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# Verifies that an application has stopped before a standby replaces it, whatever has happened to its node's
+# netd, and that a loss of the quorum only freezes applications.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_form
+tmpdir
+journal=$NETDIR/share/journal
+
+# Each instance appends its node and a counter to the shared journal.
+writer()
+{
+	on "$1" ssi-run --detach --name writer "${@:2}" \
+		sh -c 'i=0; while sleep 0.05; do i=$((i + 1)); echo "$0 $i" >>/share/journal; done' "$1"
+}
+writes() { [ "$(grep -cs "^$1 " "$journal")" -gt "${2:-0}" ]; }
+frozen() { on "$1" grep -q 'frozen 1' /sys/fs/cgroup/ssi.slice/cgroup.events; }
+no_writer() { ! on "$1" pgrep -f share/journal >/dev/null; }
+all_up() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' 3 30; }
+
+# replaced OLD NEW FAULT REPAIR: the writer on OLD never writes after the standby on NEW has started.
+replaced()
+{
+	step "$3"
+	on "$2" netctl set lease_ms 3000
+	: >"$journal"
+	wait_for "$1 writes" 10 writes "$1"
+	writer "$2" --standby
+	eval "$3"
+	wait_for "the standby writes" 20 writes "$2" 5
+	assert frozen "$1"
+	eval "$4"
+	wait_for "the old instance is gone" 20 no_writer "$1"
+	all_up "$1"
+	assert_eq "$(cut -d' ' -f1 "$journal" | uniq | xargs)" "$1 $2" "the order of the writers"
+}
+
+writer n1
+replaced n1 n2 'cluster cut n1' 'cluster heal n1'
+replaced n2 n1 'cluster netd n2 kill' 'cluster netd n2 start'
+
+step "a loss of the quorum loses no state, and a start meanwhile is refused instead of hanging"
+on n1 ssi-run --detach --name checked --health true --health-interval 100ms --health-timeout 2s \
+	--health-failures 1 sleep 1000
+pid=$(get n1 'apps checked' '.[0].pid')
+cluster cut n2
+cluster cut n3
+wait_for "n1 freezes its applications" 10 frozen n1
+wait_get n1 status '.[0].problems | any(.problem | test("applications are frozen"))' true
+assert_fails 125 on n1 timeout 60 ssi-run --name late true </dev/null
+count=$(grep -c '^n1 ' "$journal")
+on n1 netctl logs writer >/dev/null
+cluster heal n2
+wait_for "the writer continues" 20 writes n1 "$count"
+cluster heal n3
+all_up n1
+assert_eq "$(grep '^n1 ' "$journal" | awk '$2 != NR' | head -n 1)" '' "the first gap in the writer's counter"
+assert_eq "$(get n1 'apps checked' '.[0].pid')" "$pid" "the PID of the application with a health check"
+full || exit 0
+
+replaced n1 n2 'on n1 sh -c "echo 1 >/sys/fs/cgroup/netd.service/cgroup.freeze"' \
+	'on n1 sh -c "echo 0 >/sys/fs/cgroup/netd.service/cgroup.freeze"'
+
+step "netd replaces a killed ssi-fence"
+guard=$(on n2 pgrep -x ssi-fence)
+on n2 kill -KILL "$guard"
+new_guard() { on n2 pgrep -x ssi-fence | has -vx "$guard"; }
+wait_for "a new ssi-fence" 10 new_guard
+
+# The node rejoins long before netd gives up on the supervisor.
+supervisor=$(on n2 pgrep -xo ssi-run)
+replaced n2 n1 "on n2 kill -STOP $supervisor; cluster cut n2" \
+	"cluster heal n2; all_up n2; wait_for 'the kill' 20 on n2 grep -q 'populated 0' /sys/fs/cgroup/ssi.slice/cgroup.events
+	on n2 kill -CONT $supervisor"
+
+step "a second signal kills a fenced application"
+on n3 sh -c 'exec ssi-run --name stubborn sh -c "trap : TERM; echo ready; while :; do sleep 1; done"' \
+	</dev/null >"$TMP/out" 2>&1 &
+job=$!
+wait_for "the program is ready" 10 grep -q ready "$TMP/out"
+cluster cut n3
+wait_for "n3 freezes its applications" 10 frozen n3
+on n3 pkill -xo ssi-run
+wait_for "the explanation" 10 grep -q 'repeat the signal' "$TMP/out"
+on n3 pkill -xo ssi-run
+assert_fails 137 wait $job
+cluster heal n3
+all_up n3
+
+step "a node that has left needs no fence"
+wait_get n3 'apps' '[.[] | select(.node == "n3")] | length' 0
+on n3 netctl leave
+no_guard() { ! on n3 pgrep -x ssi-fence >/dev/null; }
+wait_for "ssi-fence exits" 10 no_guard
+assert_fails 1 frozen n3

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "fence.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "app_cgroup.h"
+#include "apps_int.h"
+#include "supervisors.h"
+#include "userland/lib/proto/fence_record.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/beat.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+
+#define MS_NS	    1000000LL
+#define CHECK_MS    1000
+#define LEAD_SHARE  20 /* the deadline precedes the expiry by this fraction of a lease */
+#define SPAWNS_FINE 3  /* further attempts to start ssi-fence are reported */
+#define PASSED_NS   1  /* a deadline in the past */
+
+static struct {
+	struct fence_file file;
+	struct beat check;
+	uint64_t expiry_ns;    /* 0 while this netd has no lease */
+	uint64_t kill_at_ms;   /* uv_now() from which the supervisors are no longer awaited */
+	uint64_t spawned_ms;   /* uv_now() of the last start of ssi-fence */
+	unsigned int attempts; /* starts since ssi-fence was last seen running */
+} fence;
+
+/* ---- ssi-fence ---- */
+
+static void ensure_guard(struct netd *n)
+{
+	_close_ int null = -1;
+	int err;
+
+	if (fence.file.record->deadline_ns == FENCE_NO_DEADLINE ||
+	    fence_party_runs(&fence.file, FENCE_GUARD)) {
+		fence.attempts = 0;
+		return;
+	}
+	if (fence.attempts && uv_now(n->loop) - fence.spawned_ms < CHECK_MS / 2)
+		return;
+	fence.spawned_ms = uv_now(n->loop);
+	null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+	err = spawn_detached(n->loop, (char *[]){"ssi-fence", NULL}, null);
+	if (!fence.attempts++ && err < 0)
+		log_err("cannot start ssi-fence: %s; reinstall netssi", strerror(-err));
+}
+
+/* ---- the deadline ---- */
+
+static struct kddm_set *nodes_of(struct netd *n)
+{
+	return kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+}
+
+static bool has_other_members(struct netd *n)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(nodes_of(n), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state != NODE_LEFT && info->number != member_self(n->member))
+			return true;
+	}
+	return false;
+}
+
+static void publish_deadline(struct netd *n)
+{
+	const struct node_info *self = nodes_get(nodes_of(n), member_self(n->member));
+	int64_t lead_ns = member_setting_uint(n->member, "lease_ms") * MS_NS / LEAD_SHARE;
+	struct fence_record *r = fence.file.record;
+
+	if (!self || self->flags & NODE_WITNESS || !has_other_members(n)) {
+		r->incarnation = 0;
+		fence_set_deadline(r, FENCE_NO_DEADLINE);
+		return;
+	}
+	r->incarnation = self->incarnation;
+	fence_set_deadline(r, MAX((int64_t)fence.expiry_ns - lead_ns, PASSED_NS));
+}
+
+/* Half a lease. Just after lease_ms was raised, a grant may still be shorter than the setting. */
+static unsigned int watchdog_timeout_s(struct netd *n)
+{
+	int64_t left_ms = ((int64_t)fence.expiry_ns - monotonic_ns()) / MS_NS;
+	unsigned int half_s = member_setting_uint(n->member, "lease_ms") / 2000;
+
+	return (unsigned int)MIN(half_s, MAX(left_ms * 2 / 3 / 1000, 1));
+}
+
+void fence_lease(struct netd *n, uint64_t expiry_ns)
+{
+	const struct node_info *self = nodes_get(nodes_of(n), member_self(n->member));
+	struct fence_record *r = fence.file.record;
+
+	fence.expiry_ns = expiry_ns;
+	if (!expiry_ns) {
+		if (r->deadline_ns != FENCE_NO_DEADLINE)
+			fence_set_deadline(r, PASSED_NS);
+		return;
+	}
+	/* An earlier netd ended the incarnation, and was killed before it had dealt with the applications. */
+	if (r->incarnation && self && self->incarnation != r->incarnation)
+		fence_terminate_all(n);
+	r->watchdog_s = watchdog_timeout_s(n);
+	publish_deadline(n);
+	ensure_guard(n);
+}
+
+void fence_lift(void)
+{
+	fence.expiry_ns = 0;
+	fence_set_deadline(fence.file.record, FENCE_NO_DEADLINE);
+}
+
+/* ---- the end of an incarnation ---- */
+
+static const char *new_owner_name(struct netd *n, const char *name)
+{
+	struct move_value m;
+	struct app_value v;
+	bool moves = objects_move(&n->sets, name, &m, NULL), known = objects_app(&n->sets, name, &v, NULL);
+	uint32_t node = name_taken_by(member_self(n->member), moves ? &m : NULL, known ? &v : NULL);
+
+	return node ? member_name(n->member, node) : NULL;
+}
+
+static void discard(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
+
+	if (!k)
+		return;
+	log_err("terminating application %s: this node was cut off or left the cluster, and another "
+		"node may have taken it over",
+		name);
+	supervisor_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1,
+			SUPERVISOR_MS, supervisor_ignore, NULL);
+}
+
+/*
+ * Each scope is frozen on its own, so that it stays frozen when the slice is thawed. Its supervisor thus has
+ * time to inform the user and to retire the data directories.
+ */
+void fence_terminate_all(struct netd *n)
+{
+	fence.file.record->kill_due = true;
+	app_cgroup_freeze_all();
+	fence.file.record->incarnation = 0;
+	fence.kill_at_ms = uv_now(n->loop) + SUPERVISOR_MS;
+	if (n->apps)
+		supervisors_each(n->apps->supervisors, n, discard);
+}
+
+static void on_check(void *arg)
+{
+	struct netd *n = arg;
+
+	if (fence.file.record->kill_due && uv_now(n->loop) >= fence.kill_at_ms) {
+		app_cgroup_kill_frozen();
+		fence.file.record->kill_due = false;
+	}
+	if (fence.expiry_ns && fence.file.record->deadline_ns == FENCE_NO_DEADLINE)
+		publish_deadline(n); /* a second node may have joined since the last grant */
+	ensure_guard(n);
+}
+
+/* ---- status, start and stop ---- */
+
+static void add_problem(json_t *list, json_t *text, const char *remedy)
+{
+	json_array_append_new(list, json_pack("{ss so ss}", "severity", "error", "problem", text, "remedy",
+					      remedy));
+}
+
+void fence_problems(struct netd *n, json_t *list)
+{
+	const struct fence_record *r = fence.file.record;
+	int err = r->watchdog_err;
+
+	if (r->deadline_ns == FENCE_NO_DEADLINE)
+		return;
+	if (fence.attempts > SPAWNS_FINE)
+		add_problem(list,
+			    json_string("ssi-fence is not running: applications would keep running after "
+					"the lease has expired"),
+			    "see `journalctl -u netd`, or reinstall netssi");
+	else if (err == -ERANGE && *n->conf.watchdog)
+		add_problem(list,
+			    json_sprintf("the watchdog %s does not support a timeout of half a lease",
+					 n->conf.watchdog),
+			    "change the lease with `netctl set lease_ms 10000`, or use another device");
+	else if (err && *n->conf.watchdog)
+		add_problem(list,
+			    json_sprintf("cannot use the watchdog %s: %s", n->conf.watchdog, strerror(-err)),
+			    "load its driver (`modprobe softdog` if the machine has none), and stop other "
+			    "users such as systemd's RuntimeWatchdogSec");
+}
+
+int fence_start(struct netd *n)
+{
+	int err = fence_file_open(&fence.file, FENCE_NETD);
+
+	if (err == -EAGAIN) {
+		log_err("another netd is already running; stop it first: `systemctl stop netd`");
+		return -EADDRINUSE;
+	}
+	if (err < 0)
+		return err;
+	snprintf(fence.file.record->watchdog, sizeof(fence.file.record->watchdog), "%s", n->conf.watchdog);
+	fence.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
+	beat_start(&fence.check);
+	return 0;
+}
+
+void fence_stop(void)
+{
+	beat_stop(&fence.check);
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Fences this node's processes. Each lease becomes a deadline for ssi-fence, which freezes all applications
+ * when the deadline passes, and thaws them when a later lease advances it. The applications of an incarnation
+ * that has ended are never thawed.
+ */
+#ifndef SSI_FENCE_H
+#define SSI_FENCE_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+struct netd;
+
+/* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
+int fence_start(struct netd *n);
+void fence_stop(void);
+
+/* The lease now expires at `expiry_ns` (CLOCK_MONOTONIC), or was given up if that is 0. */
+void fence_lease(struct netd *n, uint64_t expiry_ns);
+/*
+ * Terminates all local applications after this node was declared dead or has left. Other nodes may have
+ * replaced them, so they do not run again, even if this node gets a new lease at once.
+ */
+void fence_terminate_all(struct netd *n);
+/* This node is no longer a member, so ssi-fence can exit. */
+void fence_lift(void);
+
+/* Adds to the problem list of `status`. */
+void fence_problems(struct netd *n, json_t *list);
+
+#endif

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * ssi-fence freezes all applications of this node while the deadline in the fence record has passed. netd
+ * advances the deadline with each lease, so the applications stop before another node may replace them,
+ * whatever happens to netd. The program is small, locked in memory and outside netd's cgroup for that reason.
+ */
+#include <errno.h>
+#include <limits.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/kernel/cgroup_files.h"
+#include "userland/lib/proto/fence_record.h"
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/fence/watchdog.h"
+
+#define SECOND_NS     1000000000LL
+#define PRIORITY      4 /* above netd's */
+#define PINGS	      4 /* per watchdog timeout */
+#define OLDER_NETD_NS (2 * SECOND_NS)
+
+enum freezer { FREEZER_UNKNOWN, FREEZER_THAWED, FREEZER_FROZEN };
+
+static struct fence_file file;
+static char slice[PATH_MAX];
+static volatile sig_atomic_t stopping;
+
+/* The frozen state is written on every call, because systemd may have recreated the slice. */
+static void set_freezer(enum freezer wanted)
+{
+	static enum freezer state;
+	enum freezer was = state;
+	int err;
+
+	if (wanted == FREEZER_THAWED && state == wanted)
+		return;
+	if (wanted == FREEZER_FROZEN)
+		mkdir(slice, 0755); /* the node's first application may be about to start */
+	err = cgroup_write(slice, "cgroup.freeze", wanted == FREEZER_FROZEN ? "1" : "0");
+	state = err < 0 && err != -ENOENT ? FREEZER_UNKNOWN : wanted;
+	if (state == FREEZER_UNKNOWN)
+		log_err("cannot write %s/cgroup.freeze: %s", slice, strerror(-err));
+	else if (state == FREEZER_FROZEN && was != state)
+		log_warn("the lease was not renewed: this node's applications are frozen");
+	else if (state == FREEZER_THAWED && was == FREEZER_FROZEN)
+		log_notice("this node's applications are no longer frozen");
+}
+
+static bool applications_exist(void)
+{
+	return cgroup_shows(slice, "cgroup.events", "populated 1");
+}
+
+static bool netd_listens(void)
+{
+	_close_ int fd = netdclient_connect(SOCK_NONBLOCK);
+
+	return fd >= 0;
+}
+
+/* After a downgrade, netd runs without ever advancing the deadline. */
+static bool netd_is_older(int64_t now)
+{
+	static int64_t since_ns;
+
+	if (fence_party_runs(&file, FENCE_NETD) || !netd_listens())
+		since_ns = 0;
+	else if (!since_ns)
+		since_ns = now;
+	return since_ns && now - since_ns >= OLDER_NETD_NS;
+}
+
+/* Returns the time from a ping to the reset, or 0 without a watchdog. */
+static int64_t update_watchdog(struct fence_record *r)
+{
+	char path[sizeof(r->watchdog)];
+
+	snprintf(path, sizeof(path), "%.*s", (int)sizeof(path) - 1, r->watchdog);
+	r->watchdog_err = watchdog_configure(path, r->watchdog_s);
+	return watchdog_timeout_s() * SECOND_NS;
+}
+
+/*
+ * The watchdog is pinged only if it would still fire before the deadline, or if no application can run. The
+ * applications are therefore frozen one timeout early. Returns the time of the next check.
+ */
+static int64_t enforce(struct fence_record *r, int64_t deadline_ns)
+{
+	int64_t timeout_ns = update_watchdog(r), freeze_ns = deadline_ns - timeout_ns, now = monotonic_ns();
+	int64_t next_ns = now + (timeout_ns ? MIN(timeout_ns / PINGS, SECOND_NS) : SECOND_NS);
+
+	if (now < freeze_ns) {
+		watchdog_ping();
+		set_freezer(FREEZER_THAWED);
+		return MIN(next_ns, freeze_ns);
+	}
+	set_freezer(FREEZER_FROZEN);
+	if (!applications_exist() || cgroup_shows(slice, "cgroup.events", "frozen 1"))
+		watchdog_ping();
+	return next_ns;
+}
+
+/* At shutdown, the applications that are still exiting must remain fenced. */
+static void guard(struct fence_record *r)
+{
+	while (!stopping || applications_exist()) {
+		uint32_t seen = r->changes;
+		int64_t deadline_ns = r->deadline_ns;
+
+		if (deadline_ns == FENCE_NO_DEADLINE) {
+			set_freezer(FREEZER_THAWED);
+			return;
+		}
+		fence_await_change(r, seen, enforce(r, deadline_ns));
+		if (netd_is_older(monotonic_ns())) {
+			log_warn("netd is an older release, which does not fence applications");
+			r->incarnation = 0;
+			r->deadline_ns = FENCE_NO_DEADLINE;
+		}
+	}
+}
+
+static void on_signal(int sig)
+{
+	stopping = 1;
+}
+
+static void protect_self(void)
+{
+	const struct sched_param param = {.sched_priority = PRIORITY};
+	const struct sigaction stop = {.sa_handler = on_signal};
+
+	sigaction(SIGTERM, &stop, NULL);
+	signal(SIGPIPE, SIG_IGN);
+	if (cgroup_leave("fence") < 0)
+		log_warn("cannot leave netd's cgroup, so whatever stops that cgroup also stops the fencing");
+	if (sched_setscheduler(0, SCHED_RR, &param) < 0 ||
+	    mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) < 0)
+		log_warn("cannot get real-time priority and locked memory: %s; under load, applications may "
+			 "be frozen late",
+			 strerror(errno));
+}
+
+int main(int argc, char **argv)
+{
+	int err;
+
+	log_init("ssi-fence", LOG_INFO);
+	if (argc > 1) {
+		log_err("netd starts this program, which takes no arguments; see ssi-fence(8)");
+		return 2;
+	}
+	err = cgroup_mount() ? fence_file_open(&file, FENCE_GUARD) : -ENODEV;
+	if (err == -EAGAIN) /* another instance is running */
+		return 0;
+	if (err < 0) {
+		log_err("cannot open %s: %s", cgroup_mount() ? FENCE_RECORD : "the cgroup2 hierarchy",
+			strerror(-err));
+		return 1;
+	}
+	snprintf(slice, sizeof(slice), "%s/" CGROUP_SLICE, cgroup_mount());
+	protect_self();
+	guard(file.record);
+	watchdog_configure("", 0);
+	return 0;
+}

@@ -107,6 +107,7 @@ extern const struct netctl_command *const netctl_commands[]; /* NULL-terminated 
 struct netctl {
 	const struct netctl_command *command;
 	bool json, pretty, help;
+	bool rolling;			    /* the command is a step of a rolling operation */
 	const char *group;		    /* show help for all commands that start with this word */
 	const char *arg[NETCTL_ARGS];	    /* NULL if not given */
 	const char *option[NETCTL_OPTIONS]; /* indexed like command->options; "" for a flag */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/util/log.h"
+#include "userland/netd/sets/objects.h"
 
 #define ALWAYS "1"
 #define NEVER  "0"
@@ -63,6 +64,59 @@ void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, voi
 
 	member_conf_set(m, mark_key(key, node), NEVER, done, arg);
 }
+
+/* ---- drains that outlast a rolling operation ---- */
+
+static const char *keep_key(char key[32], uint32_t node)
+{
+	snprintf(key, 32, "drain-keep/%u", node);
+	return key;
+}
+
+static uint64_t version_of(struct member *m, const char *key)
+{
+	const struct kddm_object *obj =
+		kddm_find(kddm_set_by_id(member_kddm(m), OBJECT_CONF), key, strlen(key));
+
+	return obj ? obj->version : 0;
+}
+
+/*
+ * Returns the flag value that an administrator has asked for since the flag was last written, or NEVER. Any
+ * resume, also by an older release, thus cancels the request.
+ */
+static const char *kept_mark(struct member *m, uint32_t node, char value[64])
+{
+	char keep[32], mark[32];
+
+	if (!member_conf(m, keep_key(keep, node), value, 64) ||
+	    version_of(m, keep) < version_of(m, mark_key(mark, node)))
+		return NEVER;
+	value[strcspn(value, " ")] = '\0';
+	return value;
+}
+
+/* The value includes the flag's version, because writing an unchanged value has no effect. */
+void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
+{
+	const struct node_info *info = nodes_get(nodes_of(m), node);
+	char key[32], life[24] = ALWAYS, value[64];
+
+	if (info && until_boot && strcmp(kept_mark(m, node, value), ALWAYS))
+		format_incarnation(life, info);
+	snprintf(value, sizeof(value), "%s %llu", life,
+		 (unsigned long long)version_of(m, mark_key(key, node)));
+	member_conf_set(m, keep_key(key, node), value, done, arg);
+}
+
+void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *done, void *arg)
+{
+	char key[32], value[64];
+
+	member_conf_set(m, mark_key(key, node), kept_mark(m, node, value), done, arg);
+}
+
+/* ---- nodes that leave ---- */
 
 static void mark_cleared(void *arg, const struct member_error *error)
 {

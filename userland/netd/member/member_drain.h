@@ -21,6 +21,13 @@ bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_
 void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, void *arg);
 
 /*
+ * A rolling operation drains and resumes nodes with the same flag. member_drain_keep() records, after the
+ * flag is set, that an administrator wants the drain too. member_drain_end_rolling() then leaves it in place.
+ */
+void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
+void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *done, void *arg);
+
+/*
  * Call once, before the node is in a cluster. Registers a callback that clears the drain flag of a node
  * that leaves.
  */

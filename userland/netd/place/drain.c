@@ -32,10 +32,12 @@ struct drain {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node, target;
-	char app[APP_NAME_MAX];	 /* the application being migrated */
-	json_t *busy;		 /* {APP: true if postponed until the others are done} */
-	json_t *told;		 /* {APP: NODE}: targets already announced to the client */
-	bool changed;		 /* the node was not drained before */
+	char app[APP_NAME_MAX]; /* the application being migrated */
+	json_t *busy;		/* {APP: true if postponed until the others are done} */
+	json_t *told;		/* {APP: NODE}: targets already announced to the client */
+	bool changed;		/* the node was not drained before */
+	bool until_boot;
+	bool keep;		 /* an administrator has asked for the drain, which is not yet recorded */
 	bool closed;		 /* the client disconnected */
 	json_t *moved;		 /* results of the migrations */
 	json_t *stayed;		 /* {APP: {"app","reason","remedy"}} */
@@ -416,6 +418,11 @@ static void drain_marked(void *arg, const struct member_error *error)
 {
 	struct drain *d = arg;
 
+	if (!error && d->keep) {
+		d->keep = false;
+		member_drain_keep(d->netd->member, d->node, d->until_boot, drain_marked, d);
+		return;
+	}
 	if (!error) {
 		drain_next(d);
 		return;
@@ -461,6 +468,8 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .request = r,
 			    .node = node,
 			    .changed = !member_drained(n->member, node),
+			    .until_boot = until_boot,
+			    .keep = !ctl_arg_bool(args, "rolling", &bad),
 			    .moved = json_array(),
 			    .stayed = json_object(),
 			    .tried = json_object(),
@@ -483,6 +492,7 @@ struct resume {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node;
+	bool rolling;
 };
 
 static void resume_json(struct netd *n, struct ctl_request *r, uint32_t node, bool changed)
@@ -497,7 +507,8 @@ static void resume_done(void *arg, const struct member_error *error)
 	if (error)
 		ctl_fail(rs->request, error->code, error->remedy, "%s", error->text);
 	else
-		resume_json(rs->netd, rs->request, rs->node, true);
+		resume_json(rs->netd, rs->request, rs->node,
+			    !rs->rolling || !member_drained(rs->netd->member, rs->node));
 	free(rs);
 }
 
@@ -518,8 +529,11 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 		return;
 	}
-	*rs = (struct resume){n, r, node};
-	member_drain_end(n->member, node, resume_done, rs);
+	*rs = (struct resume){n, r, node, json_is_true(json_object_get(args, "rolling"))};
+	if (rs->rolling)
+		member_drain_end_rolling(n->member, node, resume_done, rs);
+	else
+		member_drain_end(n->member, node, resume_done, rs);
 }
 
 static void hand_over(struct netd *n, const char *name)

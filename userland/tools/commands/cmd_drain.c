@@ -129,6 +129,8 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 
 	if (c->arg[0])
 		json_object_set_new(args, "node", json_string(c->arg[0]));
+	if (c->rolling)
+		json_object_set_new(args, "rolling", json_true());
 	if (netctl_option(c, "until-boot"))
 		json_object_set_new(args, "until_boot", json_true());
 	if (netctl_option(c, "max-pause"))

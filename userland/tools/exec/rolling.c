@@ -150,9 +150,10 @@ static int store(struct node *n, enum step step)
 					       rolling.record, "node", name_of(n), "step", text));
 }
 
+/* A node that an administrator has drained meanwhile stays drained. */
 static int resume(const struct node *n)
 {
-	return change("resume", json_pack("{ss}", "node", name_of(n)));
+	return change("resume", json_pack("{ss sb}", "node", name_of(n), "rolling", true));
 }
 
 static bool refresh(void)
@@ -321,7 +322,7 @@ static int drain(struct node *n)
 	bool last_reboot = is(n, "self") && rolling.options.reboot;
 	const char *argv[] = {"drain", name_of(n), "--until-boot"};
 	json_t *result = NULL;
-	struct netctl c = {.json = rolling.netctl->json, .take = &result};
+	struct netctl c = {.json = rolling.netctl->json, .rolling = true, .take = &result};
 	int r;
 
 	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
@@ -430,7 +431,9 @@ static int bring_back(struct node *n)
 	r = is(n, "witness") || n->keep_drained ? EXIT_OK : resume(n);
 	r = r ?: await(cluster_is_healthy, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
 	if (!r)
-		progress(n, "done");
+		progress(n, is(n, "drained") && !n->keep_drained
+				    ? "done (it was drained meanwhile, and stays drained)"
+				    : "done");
 	return r;
 }
 

@@ -128,6 +128,8 @@ int remote_attach(void)
 		unsetenv("NOTIFY_SOCKET");
 	if (json_is_true(json_object_get(request, "no_input")))
 		relay_set_no_input();
+	if (json_is_true(json_object_get(request, "one_output")))
+		relay_set_one_output();
 	run.opts.supervisor = run.user_away = true;
 	return err;
 }

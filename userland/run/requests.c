@@ -262,9 +262,16 @@ static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	supervisor_ok(rq, NULL);
-	if (text) { /* a checkpoint has stopped the application, and a service manager must not restart it */
-		run_say("%s: %s", run.opts.name, text);
-		run_end(0);
+	/*
+	 * A checkpoint has stopped the application. A service manager must not restart it, and the submitter of
+	 * a job must not take it for finished.
+	 */
+	if (text) {
+		run_say("%s: %s%s", run.opts.name, text,
+			run.opts.job ? "; the job is unfinished, and after `netctl restore` it writes to "
+				       "`netctl logs`"
+				     : "");
+		run_end(run.opts.job ? RUN_EXIT : 0);
 		return;
 	}
 	if (!run.drained)

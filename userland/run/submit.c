@@ -166,9 +166,10 @@ static int build_request(void)
 {
 	size_t record_len, line_len;
 	const char *record = start_record_text(&record_len), *notify = getenv("NOTIFY_SOCKET");
-	json_t *head = json_pack("{ss ss so sb sb sI}", "origin", submit.origin, "node", submit.node,
-				 "options", options_json(), "no_input", relay_no_input(), "notify",
-				 notify && *notify, "record", (json_int_t)record_len);
+	json_t *head = json_pack("{ss ss so sb sb sb sI}", "origin", submit.origin, "node", submit.node,
+				 "options", options_json(), "no_input", relay_no_input(), "one_output",
+				 relay_one_output(), "notify", notify && *notify, "record",
+				 (json_int_t)record_len);
 	_free_ char *line = jsonline_text(head, &line_len);
 
 	json_decref(head);

@@ -216,7 +216,7 @@
  * handover  node or text  (moved)
  *     With `node`: this node is drained. The supervisor keeps relaying, but SIGTERM now ends only the
  *     supervisor. An older supervisor exits at once. With `text`: a checkpoint has stopped the
- *     application, and the supervisor exits with 0.
+ *     application, and the supervisor exits with 0, or with 125 for a job.
  *
  * undrain  (moved)
  *     This node is no longer drained, so the supervisor forwards SIGTERM again.
@@ -243,7 +243,7 @@
  * Events
  * ------
  *
- *   exited      {"status"} or {"signal"}: the application has exited.
+ *   exited      {"status"} or {"signal","oom"?}: the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
  *   progress    {"what","bytes","of"}: progress of a transfer.
@@ -289,7 +289,7 @@
 #define SUPERVISOR_TAKEN	5 /* netd's error code for a start: the name is taken */
 #define SUPERVISOR_NOT_ALONE	6 /* error code of `dump`: retry without "alone" */
 #define SUPERVISOR_CALLED	7 /* error code of `round`, `ready` and `dump`: the obstacle may be momentary */
-#define SUPERVISOR_DRAINED	8 /* netd's error code for a start: the node is drained */
+#define SUPERVISOR_DRAINED	8	 /* netd's error code for a start: the node is drained */
 #define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 
 /* List of X(enum supervisor_state value, name in the protocol). */

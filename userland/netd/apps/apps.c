@@ -118,6 +118,19 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 		settle_app(n, supervisor_name(k));
 }
 
+static void log_exit(const char *name, json_t *event)
+{
+	int sig = (int)json_integer_value(json_object_get(event, "signal"));
+	int status = (int)json_integer_value(json_object_get(event, "status"));
+
+	if (json_is_true(json_object_get(event, "oom")))
+		log_err("application %s was killed by the kernel's OOM killer", name);
+	else if (sig)
+		log_warn("application %s was killed by signal %d (%s)", name, sig, strsignal(sig));
+	else if (status)
+		log_notice("application %s exited with status %d", name, status);
+}
+
 static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event)
 {
 	struct netd *n = arg;
@@ -125,6 +138,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 	if (what == SUPERVISOR_SAYS_EXITED) {
 		json_t *publish = json_copy(event);
 
+		log_exit(supervisor_name(k), event);
 		json_object_set_new(publish, "app", json_string(supervisor_name(k)));
 		ctl_publish(n->ctl, "app-exited", publish);
 		if (decide_name_action(n, supervisor_name(k), NAME_EXITED) == NAME_ENDS)
@@ -142,6 +156,8 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
+	if (supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_PAUSED)
+		log_warn("application %s was killed together with its supervisor", supervisor_name(k));
 	apps_tell_source(n, k, false);
 	n->apps->events->gone(n, k);
 	apps_release_ended(n, supervisor_name(k));

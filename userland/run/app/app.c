@@ -15,6 +15,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/control.h"
+#include "userland/run/app/exit_cause.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/base/systemd.h"
@@ -206,6 +207,8 @@ int app_start(void)
 		err = app_image_mount();
 	if (err == 0)
 		err = relay_pipes(run.opts.uid, run.opts.gid, child);
+	if (err == 0)
+		relay_join_outputs(child);
 	if (err == 0 && run.opts.follows)
 		relay_direct(run.opts.uid, child);
 	relay_begin();
@@ -396,10 +399,7 @@ void app_ended(int status)
 	if (run.user_away && run.state != RUN_MOVED && manager_stops())
 		status = RUN_EXIT << 8;
 	run.exit_status = status;
-	if (WIFSIGNALED(status))
-		json_object_set_new(event, "signal", json_integer(WTERMSIG(status)));
-	else
-		json_object_set_new(event, "status", json_integer(WEXITSTATUS(status)));
+	exit_cause_report(status, event);
 	if (run.state == RUN_MOVED) { /* the node where it exited has already told netd */
 		json_decref(event);
 		exit_like_app();

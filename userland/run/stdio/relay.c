@@ -27,7 +27,7 @@ struct io io = {.opath = {-1, -1, -1}};
 static struct watch real[3];
 static bool is_tty[3];
 static ino_t inodes[3], of_user[3]; /* of_user[i] is 0 if the channel is relayed */
-static bool tty_wait, no_input, begun;
+static bool tty_wait, no_input, one_output, begun;
 static struct timer tty_timer;
 
 /* ---- Channels ---- */
@@ -203,6 +203,14 @@ static bool is_null(int fd)
 	return fstat(fd, &st) == 0 && S_ISCHR(st.st_mode) && st.st_rdev == makedev(1, 3);
 }
 
+static bool is_same_file(int a, int b)
+{
+	struct stat one, other;
+
+	return fstat(a, &one) == 0 && fstat(b, &other) == 0 && one.st_dev == other.st_dev &&
+	       one.st_ino == other.st_ino;
+}
+
 void relay_init(enum relay_user user, const struct relay_events *ev)
 {
 	io.events = ev;
@@ -225,6 +233,23 @@ void relay_init(enum relay_user user, const struct relay_events *ev)
 	if (user == RELAY_LOG)
 		io.chans[0].eof = true;
 	no_input = user == RELAY_LOG || (user == RELAY_REAL && is_null(0));
+	one_output = user == RELAY_LOG || (user == RELAY_REAL && is_same_file(1, 2));
+}
+
+bool relay_one_output(void)
+{
+	return one_output;
+}
+
+void relay_set_one_output(void)
+{
+	one_output = true;
+}
+
+void relay_join_outputs(int child[3])
+{
+	if (one_output)
+		dup3(child[1], child[2], O_CLOEXEC);
 }
 
 bool relay_no_input(void)

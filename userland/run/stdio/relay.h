@@ -47,6 +47,11 @@ void relay_begin(void);
 /* Returns true if there is no input: stdin is /dev/null or the application is detached. */
 bool relay_no_input(void);
 void relay_set_no_input(void); /* the same is true for the user on another node */
+/* Returns true if the user's stdout and stderr are the same file, terminal or log. */
+bool relay_one_output(void);
+void relay_set_one_output(void); /* the same is true for the user on another node */
+/* Before a first start, gives such stdout and stderr one pipe, because two would lose the order of the writes. */
+void relay_join_outputs(int child[3]);
 void relay_inodes(ino_t ino[3]);
 /* Like relay_inodes(), but returns the user's pipes where the application uses them directly. */
 void relay_user_inodes(ino_t ino[3]);

@@ -19,6 +19,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/procfs.h"
 
 #define RETRY_MS 50
 #define TRIES	 200
@@ -79,6 +80,16 @@ void app_cgroup_kill(const char *name)
 
 	app_cgroup_path(name, dir);
 	kill_scope(dir);
+}
+
+bool app_cgroup_contains(const char *name, pid_t pid)
+{
+	_procfs_ struct procfs groups = procfs_open(pid, "cgroup");
+
+	while (pid > 0 && procfs_next_line(&groups))
+		if (!strncmp(groups.line, "0::", 3) && strstr(groups.line, app_scope(name).name))
+			return true;
+	return false;
 }
 
 static void each_scope(void (*fn)(const char *dir))

@@ -152,12 +152,23 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 		n->apps->events->event(n, k, what, event);
 }
 
+/*
+ * The kernel kills the application of a killed supervisor only once PID 1 of its namespace gets a CPU. A standby
+ * on another node could start earlier.
+ */
+static void kill_orphan(struct supervisor *k)
+{
+	log_warn("application %s was killed together with its supervisor", supervisor_name(k));
+	if (app_cgroup_contains(supervisor_name(k), (pid_t)supervisor_said(k)->pid))
+		app_cgroup_kill(supervisor_name(k));
+}
+
 static void supervisor_gone(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
 	if (supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_PAUSED)
-		log_warn("application %s was killed together with its supervisor", supervisor_name(k));
+		kill_orphan(k);
 	apps_tell_source(n, k, false);
 	n->apps->events->gone(n, k);
 	apps_release_ended(n, supervisor_name(k));

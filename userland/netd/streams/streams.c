@@ -128,12 +128,16 @@ static void wake_for_others(struct netd *n)
 
 /* ---- nodes on which applications exited ---- */
 
-#define ENDED 64 /* history size; for older exits, the last node known to ssi-streams is used */
+#define ENDED	       64 /* history size; for older exits, the last node known to ssi-streams is used */
+#define REPLAY_POLL_MS 100
 
 static struct {
 	char app[APP_NAME_MAX];
 	uint32_t node;
+	bool replayed; /* seen before netd had caught up, and not reported to ssi-streams yet */
 } ended[ENDED];
+
+static uv_timer_t replay_timer;
 
 static uint32_t ended_on(const char *app)
 {
@@ -141,6 +145,25 @@ static uint32_t ended_on(const char *app)
 		if (strcmp(ended[i].app, app) == 0)
 			return ended[i].node;
 	return 0;
+}
+
+/*
+ * A restarted netd replays old exits from the log. If the name is in use again, reporting such an exit would
+ * close the sockets of the new application.
+ */
+static void report_replayed(uv_timer_t *t)
+{
+	struct netd *n = t->data;
+	struct app_value v;
+
+	if (!apps_settled(n))
+		return;
+	uv_timer_stop(t);
+	for (int i = 0; i < ENDED; i++) {
+		if (ended[i].replayed && !objects_app(&n->sets, ended[i].app, &v, NULL))
+			streams_tell(STREAMS_ENDED, ended[i].app, "", -1);
+		ended[i].replayed = false;
+	}
 }
 
 /*
@@ -153,9 +176,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	char app[APP_NAME_MAX];
 	unsigned int i = 0;
 
-	(void)arg;
 	objects_name(old, app);
-	streams_tell(STREAMS_ENDED, app, "", -1);
 	while (i < ENDED && strcmp(ended[i].app, app))
 		i++;
 	if (i == ENDED) {
@@ -164,6 +185,11 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	}
 	memcpy(ended[i].app, app, sizeof(app));
 	ended[i].node = old->owner;
+	ended[i].replayed = !apps_settled(arg);
+	if (ended[i].replayed)
+		uv_timer_start(&replay_timer, report_replayed, REPLAY_POLL_MS, REPLAY_POLL_MS);
+	else
+		streams_tell(STREAMS_ENDED, app, "", -1);
 }
 
 static const struct kddm_linker app_linker = {.remove = app_removed};
@@ -457,6 +483,9 @@ int streams_start(struct netd *n)
 	uv_timer_init(n->loop, &later);
 	uv_unref((uv_handle_t *)&later);
 	later.data = n;
+	uv_timer_init(n->loop, &replay_timer);
+	uv_unref((uv_handle_t *)&replay_timer);
+	replay_timer.data = n;
 	ctl_register(n->ctl, "stream-carrier", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_carrier,
 		     n);
 	ctl_register(n->ctl, "stream-call", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_call, n);

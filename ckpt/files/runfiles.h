@@ -45,6 +45,11 @@ bool runfiles_stat(const char *path, struct stat *in, struct stat *st);
 typedef void runfiles_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
 void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg);
 
+/* An extended attribute of the directories that were created for an application on this node. */
+#define RUNFILES_MADE_DIR "trusted.netssi.directory"
+/* Creates a directory as a restore does, unless it exists. */
+void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid);
+
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t runfiles_born(int fd)
 {

@@ -128,13 +128,12 @@ static int open_unused(int above, const char *last)
 		       : -1;
 }
 
-static void make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
-		     const struct how *h)
+/* Returns false if the directory existed before. */
+static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h)
 {
 	mode_t mode = (mode_t)h->mode & ALLPERMS;
 	int err = make_as(above, last, h, mode);
 	_close_ int fd = -1;
-	struct stat st;
 
 	if (err == EEXIST)
 		fd = open_unused(above, last);
@@ -142,8 +141,31 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, mode);
-	if (h->inode && err != EEXIST && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+	if (!err)
+		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd >= 0)
+		fsetxattr(fd, RUNFILES_MADE_DIR, "", 0, 0);
+	return err != EEXIST;
+}
+
+static void make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		     const struct how *h)
+{
+	struct stat st;
+
+	if (ensure_dir(above, in, last, h) && h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
+}
+
+void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)
+{
+	const struct how h = {.mode = (int)mode, .uid = (int)uid, .gid = (int)gid};
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+	struct stat in;
+
+	if (above >= 0 && fstat(above, &in) == 0)
+		ensure_dir(above, &in, last, &h);
 }
 
 /* An existing entry is left alone. */

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +13,9 @@
 #include <unistd.h>
 
 #include "ckpt/external/home_names.h"
+#include "userland/lib/kernel/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/search.h"
@@ -28,21 +31,20 @@
 
 /* ---- on the home node ---- */
 
-/* Hash the inodes of all listening UNIX sockets. If the hash changes, the list may have changed. */
-static uint64_t hash_listeners(void)
+static void hash_socket(void *sum, const struct unix_socket *s)
 {
-	FILE *f = fopen("/proc/self/net/unix", "re");
-	_free_ char *line = NULL;
-	unsigned int flags;
-	unsigned long inode;
-	uint64_t sum = 1;
-	size_t room = 0;
+	uint64_t inode = s->inode;
 
-	while (f && getline(&line, &room, f) > 0)
-		if (sscanf(line, "%*s %*s %*s %x %*s %*s %lu", &flags, &inode) == 2 && flags & HOME_LISTENS)
-			sum += (inode ^ inode << 32) * 0x9e3779b97f4a7c15ULL;
-	if (f)
-		fclose(f);
+	if (s->name_len)
+		*(uint64_t *)sum += (inode ^ inode << 32) * 0x9e3779b97f4a7c15ULL;
+}
+
+/* Hash the inodes of the named UNIX sockets in these states. If the hash changes, a list may have changed. */
+static uint64_t hash_sockets(uint32_t states)
+{
+	uint64_t sum = 1;
+
+	unix_sockets_each(states, hash_socket, &sum);
 	return sum;
 }
 
@@ -53,7 +55,25 @@ static bool exclude_none(const void *arg, ino_t inode)
 	return false;
 }
 
-/* Serialize the list without the application's own sockets. The caller frees the result. */
+/* Is this a socket, or a directory with a socket below it? */
+static bool leads_to_socket(json_t *names, const char *path)
+{
+	size_t len = strlen(path);
+	const char *other;
+	json_t *value;
+
+	json_object_foreach(names, other, value)
+	{
+		if (json_array_get(value, 3) && strncmp(other, path, len) == 0 && strchr("/", other[len]))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Serialize the list without the application's own sockets. Their directories are omitted too, because a
+ * cover would hide the sockets from the programs on its current node. The caller frees the result.
+ */
 static char *list_for(const char *app, json_t *all)
 {
 	json_t *names = json_copy(all), *list = json_pack("{ss so}", "home", requests_node, "names", names);
@@ -63,6 +83,8 @@ static char *list_for(const char *app, json_t *all)
 	char *text;
 
 	json_object_foreach_safe(names, next, path, value) if (listener_is(app, path))
+		json_object_del(names, path);
+	json_object_foreach_safe(names, next, path, value) if (!leads_to_socket(names, path))
 		json_object_del(names, path);
 	/* sorting puts a directory before its contents */
 	text = json_dumps(list, JSON_COMPACT | JSON_SORT_KEYS);
@@ -141,7 +163,7 @@ static void poll_listeners(int64_t now_ms)
 
 	if (!any_away(&untold) || (now_ms < next_ms && !untold))
 		return;
-	is = hash_listeners();
+	is = hash_sockets(1U << TCP_LISTEN);
 	if (is != known)
 		changed_ms = now_ms;
 	known = is;
@@ -230,6 +252,18 @@ static void ask_home(const char *app, const char *home)
 		search_home_of(app, home);
 }
 
+/* A new socket may belong to an application whose home node must learn of it. */
+static void poll_own_sockets(void)
+{
+	static uint64_t known;
+	uint64_t is = away_apps_any() ? hash_sockets(1U << TCP_LISTEN | 1U << TCP_CLOSE) : known;
+
+	if (is != known)
+		away_apps_ask_serves();
+	known = is;
+	announce_send();
+}
+
 /* Close carriers to the home node of an application that has left this node. */
 static void close_stale_carriers(struct app *a)
 {
@@ -261,6 +295,8 @@ int64_t names_turn(int64_t now_ms)
 	LIST_FOREACH(a, &apps, entry)
 		close_stale_carriers(a);
 	away_apps_ask(now_ms, ask_home);
+	listeners_release();
+	poll_own_sockets();
 	poll_listeners(now_ms);
 	next_ms = now_ms + POLL_MS;
 	return next_ms;

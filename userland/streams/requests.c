@@ -13,6 +13,7 @@
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 #include "userland/streams/ask.h"
+#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/loopback/datagram_moves.h"
 #include "userland/streams/loopback/away_apps.h"
@@ -82,9 +83,9 @@ static int handle_listens(const struct streams_request *rq, int sock)
 		freeze_endpoints(app);
 	if (sock < 0)
 		return -EINVAL;
-	if (strcmp(rq->node, requests_node) == 0)
-		return listener_take(rq->app, &rq->name, sock);
-	return proxy_listeners_server_leaves(rq->node, &rq->name) ? -EADDRINUSE : -EALREADY;
+	if (rq->name.type == SOCK_DGRAM && strcmp(rq->node, requests_node) != 0)
+		return -EALREADY;
+	return listener_take(rq->app, rq->node, &rq->name, sock);
 }
 
 /* ---- outcome of a migration ---- */
@@ -92,8 +93,9 @@ static int handle_listens(const struct streams_request *rq, int sock)
 /* Apply the outcome of a migration. node is the target node for STREAMS_WENT, or NULL if unknown. */
 static void apply_outcome(const char *name, enum streams_op op, const char *node)
 {
-	struct app *app = app_find(name);
-	bool changed = false;
+	/* A carrier that stayed open would lead calls to a node where the application no longer is. */
+	bool gone = op == STREAMS_WENT || op == STREAMS_UNDONE, changed = gone;
+	struct app *app;
 
 	supervisor_forget(name);
 	ask_place_cancel(name);
@@ -102,8 +104,12 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	if (op == STREAMS_WENT)
 		away_app_forget(name);
 	listeners_decide(name, op, node);
-	if (op == STREAMS_WENT || op == STREAMS_UNDONE)
+	if (gone) {
+		announce_forget(name);
 		proxy_listeners_forget(name);
+	}
+	listeners_release();
+	app = app_find(name);
 	if (app && (op == STREAMS_RUNS || op == STREAMS_WENT))
 		app->here = op == STREAMS_RUNS;
 	if (app)
@@ -112,10 +118,7 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 		enum endpoint_state was = h->state, is = endpoint_after(was, op);
 
 		next = LIST_NEXT(h, of_app);
-		/*
-		 * An endpoint that the application has closed stays on this node and needs no notification.
-		 */
-		changed |= is != was || (h->quiesce && op != STREAMS_WENT);
+		changed |= is != was || h->quiesce;
 		if (op == STREAMS_WENT && node)
 			snprintf(h->node, sizeof(h->node), "%s", node);
 		if (was == ENDPOINT_TAKEN && is == ENDPOINT_HOME)
@@ -175,6 +178,13 @@ static void watch_supervisor(const char *app, int from)
 {
 	ask_place_cancel(app);
 	supervisor_note(app, from, on_supervisor_exit);
+}
+
+/* The same, unless a process is watched already. */
+static void expect_outcome(const char *app, int from)
+{
+	if (!supervisor_is_known(app))
+		watch_supervisor(app, from);
 }
 
 /* ---- STREAMS_LEAVES: drain in-flight data before the freeze ---- */
@@ -250,7 +260,17 @@ static bool quiesce(const struct streams_request *rq, int from)
 	return true;
 }
 
-/* ---- STREAMS_HOLDS ---- */
+/* ---- STREAMS_ARRIVES and STREAMS_HOLDS ---- */
+
+static int handle_arrives(const struct streams_request *rq, int from, int sock)
+{
+	if (requests_mode == STREAMS_STAY)
+		return -ENOSYS;
+	if (sock < 0)
+		return 0;
+	expect_outcome(rq->app, from);
+	return listener_arrives(rq->app, rq->node, rq->inode, &rq->name, sock);
+}
 
 /* A query by inode matches only listening sockets, because STREAMS_GIVE can find no others by inode. */
 static bool holds(const struct streams_request *rq)
@@ -334,8 +354,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_PIPES:
 		return handover_pipes(rq, fds[0]);
 	case STREAMS_GIVE:
-		if (!supervisor_is_known(rq->app))
-			watch_supervisor(rq->app, from);
+		expect_outcome(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
 				  : handover_give(rq, from, fds[0], given);
 	case STREAMS_CARRIER:
@@ -350,8 +369,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return 0;
 	case STREAMS_PART:
 	case STREAMS_MEET:
-		if (!supervisor_is_known(rq->app))
-			watch_supervisor(rq->app, from);
+		expect_outcome(rq->app, from);
 		return splitting_begin(rq->app, (enum streams_op)rq->op, fds[0]);
 	case STREAMS_PACKETS:
 		return link_take(rq->node, take_fd(fds[0]));
@@ -360,6 +378,10 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from);
 	case STREAMS_LISTENS:
 		return handle_listens(rq, fds[0]);
+	case STREAMS_ARRIVES:
+		return handle_arrives(rq, from, fds[0]);
+	case STREAMS_SERVES:
+		return announce_set(rq->app, fds[0]);
 	case STREAMS_STANDS_IN:
 		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);
 	case STREAMS_NEEDS_PROXY:
@@ -369,7 +391,11 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_SERVERS_LOAD:
 		return away_app_is_auto(rq->app) ? servers_load(rq->app, fds[0]) : -ENOSYS;
 	case STREAMS_HOLDS:
-		return holds(rq) ? 0 : -ENOENT;
+		if (!holds(rq))
+			return -ENOENT;
+		if (rq->inode)
+			expect_outcome(rq->app, from);
+		return 0;
 	case STREAMS_LEFT:
 		listeners_ended(NULL);
 		proxy_listeners_forget(NULL);
@@ -380,6 +406,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_ENDED:
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);
+		announce_forget(rq->app);
 		proxy_listeners_forget(rq->app);
 		return 0;
 	case STREAMS_KEPT_OUT:

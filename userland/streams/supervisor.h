@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Watches the process that must report the outcome of a frozen application's migration, in case that
- * process is killed. On the source node it is the supervisor. On the target node it is the CRIU process
- * that requests the connections; this becomes one of the application's processes, which die with their
- * supervisor.
+ * process is killed. On the source node it is the supervisor. On the target node it is the restore worker or
+ * the CRIU process that first requests a socket; both die with their supervisor.
  */
 #ifndef SSI_STREAMS_SUPERVISOR_H
 #define SSI_STREAMS_SUPERVISOR_H

@@ -130,10 +130,10 @@ static int send_nonblocking(const struct streams_request *rq, int fd)
 	return to < 0 ? to : send_request(to, rq, &fd, fd >= 0);
 }
 
-static int request_with_name(enum streams_op op, const char *app, const char *home,
+static int request_with_name(enum streams_op op, const char *app, const char *home, uint32_t inode,
 			     const struct streams_name *name, int sock)
 {
-	struct streams_request rq = request(op, app, 0, home);
+	struct streams_request rq = request(op, app, inode, home);
 	_close_ int to = open_socket(0);
 
 	rq.name = *name;
@@ -142,31 +142,33 @@ static int request_with_name(enum streams_op op, const char *app, const char *ho
 
 int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock)
 {
-	return request_with_name(STREAMS_LISTENS, app, home, name, sock);
+	return request_with_name(STREAMS_LISTENS, app, home, 0, name, sock);
 }
 
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock)
 {
-	return request_with_name(STREAMS_STANDS_IN, app, home, name, sock);
+	return request_with_name(STREAMS_STANDS_IN, app, home, 0, name, sock);
+}
+
+int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
+		    int sock)
+{
+	return request_with_name(STREAMS_ARRIVES, app, home, inode, name, sock);
 }
 
 int streams_unread(const char *app, const struct streams_name *name, int file)
 {
-	return request_with_name(STREAMS_UNREAD, app, "", name, file);
+	return request_with_name(STREAMS_UNREAD, app, "", 0, name, file);
 }
 
 int streams_needs_proxy(const char *app, const struct streams_name *name)
 {
-	return request_with_name(STREAMS_NEEDS_PROXY, app, "", name, -1);
+	return request_with_name(STREAMS_NEEDS_PROXY, app, "", 0, name, -1);
 }
 
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)
 {
-	struct streams_request rq = request(STREAMS_HOLDS, app, inode, "");
-	_close_ int to = open_socket(0);
-
-	rq.name = *name;
-	return to >= 0 && send_request(to, &rq, NULL, 0) == 0 && recv_reply(to, NULL) == 0;
+	return request_with_name(STREAMS_HOLDS, app, "", inode, name, -1) == 0;
 }
 
 bool streams_name(struct streams_name *name, const char *text, size_t len)

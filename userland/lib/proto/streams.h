@@ -19,6 +19,8 @@
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
 /* Lock file held by ssi-streams. It contains the instance ID in hex. */
 #define STREAMS_LOCK STREAMS_SOCKET ".lock"
+/* The uint32_t inodes of the sockets that ssi-streams keeps for applications whose home is another node. */
+#define STREAMS_KEPT STREAMS_SOCKET ".kept"
 /* Variable in CRIU's environment that names the application whose connections may be split across nodes. */
 #define STREAMS_ENV "SSI_STREAMS"
 
@@ -76,8 +78,9 @@ enum streams_op {
 	STREAMS_LIST,
 	/*
 	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
-	 * an fd. `node` is the home node. Fails with -EALREADY, and holds nothing, if the home node is
-	 * another node. -EADDRINUSE means the same, and that the path must stay as a proxy socket's mount point.
+	 * an fd. `node` is the home node. Only the home node holds datagram sockets; other nodes fail with
+	 * -EALREADY. Release 0.2 does so for listening sockets too, or fails with -EADDRINUSE if the path must
+	 * stay as a proxy socket's mount point.
 	 */
 	STREAMS_LISTENS,
 	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
@@ -98,8 +101,8 @@ enum streams_op {
 	STREAMS_KEPT_OUT,
 	/*
 	 * Target, before the restore: passes a listening proxy socket for the socket `name` on the home
-	 * node `node`. Without an fd, the request only checks whether this is possible. Fails with
-	 * -EALREADY if this is the home node.
+	 * node `node`. Without an fd, the request only checks whether this is possible, and keeps the mount
+	 * points of `name` from being removed. Fails with -EALREADY if this is the home node.
 	 */
 	STREAMS_STANDS_IN,
 	/* home node: fd is a stream from `node` for the application's connections to local programs */
@@ -117,7 +120,7 @@ enum streams_op {
 	/*
 	 * STREAMS_SERVERS_SAVE (source, after the dump) writes the UNIX sockets to which the application is
 	 * connected to the passed file, and STREAMS_SERVERS_LOAD (target, before the restore) reads them. The
-	 * format is {"NODE/CONNECTION": [path, uid, gid, type]}. Both fail unless the mode is auto.
+	 * format is {"NODE/CONNECTION": [path, uid, gid, type, node for new connections]}. Both fail unless the mode is auto.
 	 */
 	STREAMS_SERVERS_SAVE,
 	STREAMS_SERVERS_LOAD,
@@ -126,7 +129,21 @@ enum streams_op {
 	 * server, and with -ENOSYS unless the mode auto applies. An empty name queries only the mode.
 	 */
 	STREAMS_NEEDS_PROXY,
+	/*
+	 * Target, before the restore: passes a new listening socket `name`, which STREAMS_GIVE can request by
+	 * `inode`. `node` is the home node. Without an fd, the request only checks whether this is possible.
+	 */
+	STREAMS_ARRIVES,
+	/*
+	 * Away from the home node: passes a file that lists the application's sockets
+	 * (ckpt/external/own_sockets.h). Without an fd, the request only checks whether this is possible.
+	 * Fails with -EAGAIN during a migration.
+	 */
+	STREAMS_SERVES,
 };
+
+/* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
+#define STREAMS_ASK_SERVES 's'
 
 /* Name of a listening socket: a path without symlinks, or an abstract name, which starts with a NUL byte. */
 struct streams_name {
@@ -178,6 +195,9 @@ int streams_listens(const char *app, const char *home, const struct streams_name
  * streams_ask().
  */
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock);
+/* Sends STREAMS_ARRIVES. `sock` may be -1. Returns like streams_ask(). */
+int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
+		    int sock);
 /* Sends STREAMS_NEEDS_PROXY. Returns like streams_ask(). */
 int streams_needs_proxy(const char *app, const struct streams_name *name);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */

@@ -8,6 +8,7 @@
 
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -90,6 +91,18 @@ static void remove_socket(void *listing, int pid, uint32_t inode)
 	put(listing, inode, NULL, false);
 }
 
+/* A socket that ssi-streams keeps for a visitor that has left leads to the same server as on its home node. */
+static void remove_kept(struct listing *l)
+{
+	FILE *f = fopen(STREAMS_KEPT, "re");
+	uint32_t inode;
+
+	while (f && fread(&inode, sizeof(inode), 1, f) == 1)
+		put(l, inode, NULL, false);
+	if (f)
+		fclose(f);
+}
+
 static void remove_guests(struct netd *n, const char *home, struct listing *l)
 {
 	char app[APP_NAME_MAX], cgroup[PATH_MAX];
@@ -116,6 +129,7 @@ static void add_names(struct netd *n, const char *home, json_t *answer)
 
 	source_range(&l.ephemeral_low, &l.ephemeral_high);
 	add_sockets(&l);
+	remove_kept(&l);
 	if (strcmp(home, member_self_name(n->member)))
 		remove_guests(n, home, &l);
 	json_object_foreach(l.by_inode, inode, entry)

@@ -142,17 +142,29 @@ void away_app_forget(const char *app)
 	}
 }
 
+static int tell_supervisor(const struct guest *g, char word, int file)
+{
+	FDPASS_BUFFER(control, 1);
+	struct iovec iov = {&word, sizeof(word)};
+	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
+
+	fdpass_put(&m, control.buf, &file, file >= 0);
+	return sendmsg(g->supervisor.fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
 int away_app_send_names(const char *app, int file)
 {
 	const struct guest *g = find(app);
-	FDPASS_BUFFER(control, 1);
-	struct iovec iov = {"", 1};
-	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
 
-	if (!g)
-		return 0;
-	fdpass_put(&m, control.buf, &file, file >= 0);
-	return sendmsg(g->supervisor.fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+	return g ? tell_supervisor(g, '\0', file) : 0;
+}
+
+void away_apps_ask_serves(void)
+{
+	const struct guest *g;
+
+	LIST_FOREACH(g, &guests, entry)
+		tell_supervisor(g, STREAMS_ASK_SERVES, -1);
 }
 
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home))

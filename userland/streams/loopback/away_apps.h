@@ -32,6 +32,8 @@ const char *away_app_home_of(const char *app);
  * If `file` is -1, the supervisor applies its current list again. Return 0 or -errno.
  */
 int away_app_send_names(const char *app, int file);
+/* Ask each supervisor for STREAMS_SERVES. */
+void away_apps_ask_serves(void);
 /* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));
 /*

@@ -29,7 +29,8 @@ static void put_be64(char *at, uint64_t value)
 
 static bool has_data(enum frame_kind kind)
 {
-	return kind == FRAME_DATA_IS || kind == FRAME_CALL || kind == FRAME_NAMES || kind >= FRAME_KINDS;
+	return kind == FRAME_DATA_IS || kind == FRAME_CALL || kind == FRAME_NAMES || kind == FRAME_SERVES ||
+	       kind >= FRAME_KINDS;
 }
 
 static bool has_value(enum frame_kind kind)

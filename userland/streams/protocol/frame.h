@@ -35,6 +35,7 @@ enum frame_kind {
 	FRAME_GONE,	/* the endpoint does not exist or is finished */
 	FRAME_CALL,	/* struct caller: like HAVE at offset 0, but creates the endpoint if needed */
 	FRAME_NAMES,	/* part of the socket list (names.h); number: bytes that still follow */
+	FRAME_SERVES,	/* the application's own sockets (unix/announce.h); number: 0 */
 	FRAME_KINDS
 };
 

@@ -325,6 +325,35 @@ void call_check_accepted(const struct app *app)
 			check_accepted(h);
 }
 
+/* Return the fd among `all` that is the other end of a call to the application, or NULL. */
+static int *find_connection(const struct endpoint *h, struct accepted *all, size_t n)
+{
+	struct stat st;
+	ino_t peer;
+
+	if (h->inode || h->caller || h->dgrams || h->pipe ||
+	    (h->state != ENDPOINT_APP && h->state != ENDPOINT_STILL) || fstat(h->watch.fd, &st) < 0 ||
+	    unix_peer(st.st_ino, &peer) < 0)
+		return NULL;
+	for (size_t i = 0; i < n; i++)
+		if (all[i].inode == peer)
+			return &all[i].fd;
+	return NULL;
+}
+
+void call_drop_unaccepted(struct app *app, struct accepted *all, size_t n)
+{
+	for (struct endpoint *h = app && n ? LIST_FIRST(&app->endpoints) : NULL, *next; h; h = next) {
+		int *fd = find_connection(h, all, n);
+
+		next = LIST_NEXT(h, of_app);
+		if (!fd)
+			continue;
+		close(take_fd_of(fd));
+		endpoint_free(h);
+	}
+}
+
 int64_t call_turn(int64_t now_ms)
 {
 	if (TAILQ_EMPTY(&waiting) && TAILQ_EMPTY(&calls))

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct app;
 struct caller;
@@ -44,6 +45,18 @@ void call_forget(const struct carrier *c);
 bool call_accepted(struct endpoint *h);
 /* Check which of the application's connections it has accepted by now, and record their inodes. */
 void call_check_accepted(const struct app *app);
+
+/* A connection that ssi-streams has taken from the backlog of a migrated application. */
+struct accepted {
+	int fd;
+	ino_t inode;
+};
+
+/*
+ * Close the connections that ssi-streams itself made for calls to the application, and set their fds to -1.
+ * The calling nodes repeat them, so relaying them would duplicate requests. `app` may be NULL.
+ */
+void call_drop_unaccepted(struct app *app, struct accepted *all, size_t n);
 /* Retry queued calls and pending accept checks. Return the time of the next call. */
 int64_t call_turn(int64_t now_ms);
 

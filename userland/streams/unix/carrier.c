@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/names.h"
@@ -382,6 +383,8 @@ static int take(struct carrier *c, const struct frame *f)
 	}
 	if (f->kind == FRAME_NAMES)
 		return names_take(c, f);
+	if (f->kind == FRAME_SERVES)
+		return announce_take(c, f);
 	h = find(c, f->number);
 	if (h && h->offload.state == OFFLOAD_ATTACHED)
 		offload_take_back(h);

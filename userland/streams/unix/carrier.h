@@ -28,6 +28,7 @@ struct carrier {
 	size_t in_len;
 	struct bytes out;
 	struct bytes names; /* socket list (names.h): last sent (home node), or partly received */
+	uint64_t announced; /* the version of the last list sent to the home node (announce.h) */
 };
 
 /*

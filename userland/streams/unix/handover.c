@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -141,18 +142,34 @@ static void requeue_eof(struct saved_state *p)
 	p->in.base -= MESSAGE_HEAD;
 }
 
+/* A call that has not reached its local server yet must not depend on that server staying here. */
+static void reroute_call(struct endpoint *h)
+{
+	const char *node;
+
+	if (!h->caller || endpoint_find(h->app, requests_home, h->number, 1U << ENDPOINT_HOME))
+		return;
+	node = server_lasting_node(h->app->name, h->node, &h->caller->name);
+	if (strcmp(node, h->node) == 0)
+		return;
+	snprintf(h->node, sizeof(h->node), "%s", node);
+	endpoint_found(h, 0);
+}
+
 /*
  * Save a connection that is already relayed. The saved state borrows the endpoint's buffers. sock is -1 if
  * the application has closed its end.
  */
 static int take_held(struct endpoint *h, int sock, int file)
 {
-	struct saved_state p = {.home = h->home, .number = h->number, .pipe = h->pipe};
+	struct saved_state p = {.number = h->number, .pipe = h->pipe};
 	int err = !endpoint_pipe_settle(h) ? -EBUSY : sock < 0 ? 0 : read_socket(sock, &p);
 	bool pauses = endpoint_pipe_pauses(h);
 	char text[CALLER_MAX];
 
 	endpoint_become(h, ENDPOINT_STILL);
+	reroute_call(h);
+	p.home = h->home;
 	memcpy(p.node, h->node, sizeof(p.node));
 	err = err ?: endpoint_collect(h);
 	p.in = h->in;

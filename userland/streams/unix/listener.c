@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Accepts connections and datagrams on the home node for applications that run elsewhere. */
+/* Accepts connections and datagrams for applications that run on another node. */
 #include "userland/streams/unix/listener.h"
 
 #include <errno.h>
@@ -7,29 +7,46 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ckpt/external/listener_make.h"
+#include "userland/lib/kernel/unix_path.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/streams/unix/announce.h"
+#include "userland/streams/unix/as_user.h"
+#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/dgram_senders.h"
 #include "userland/streams/unix/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
-#define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
+#define REMOUNT_MS 1000 /* time for a supervisor to mount a proxy socket again */
+
+/* How long a socket is kept while its application runs elsewhere. */
+enum tenure {
+	UNTIL_EXIT,   /* the application left it on its home node */
+	WHILE_LISTED, /* the home node created it from the application's list (announce.h) */
+	WHILE_USED,   /* the application was only a visitor, and local applications may still connect */
+};
 
 struct listener {
 	LIST_ENTRY(listener) entry;
 	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX]; /* node: the application's last known node */
+	char home[STREAMS_NODE_MAX];
+	enum tenure tenure;
+	int64_t remounted_ms; /* WHILE_USED: by then, clients in the mode follow use proxy sockets again */
 	enum endpoint_state state;
 	uint32_t inode; /* LENT: the socket's inode in the CRIU images */
 	struct streams_name name;
 	struct watch watch; /* owns the socket */
-	int flags;	    /* the application's file status flags */
+	int flags;	    /* HOME: the application's file status flags */
 	int passes;	    /* the application's SO_PASSCRED setting */
 	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
 	bool expected;	    /* SOCK_DGRAM: listeners_expect_senders() has run */
@@ -120,23 +137,48 @@ static int accept_one(int listener)
 	return fd;
 }
 
-static void accept_caller(struct listener *l)
+/* This function takes ownership of fd. */
+static void relay_caller(const struct listener *l, int fd)
 {
-	int fd = accept_one(l->watch.fd);
-	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? NULL : listener_caller(&l->name, fd);
+	struct caller *c = endpoints_n >= ENDPOINTS_MAX ? NULL : listener_caller(&l->name, fd);
 	struct endpoint *h = c ? endpoint_new(l->app, ENDPOINT_HOME, fd, requests_home, requests_number(), 0)
 			       : NULL;
 
-	if (fd < 0 && errno == EINVAL) /* the socket was shut down and accepts no more clients */
-		loop_unwatch(&l->watch);
 	if (h) {
 		h->caller = c;
 		memcpy(h->node, l->node, sizeof(h->node));
 		return;
 	}
 	free(c);
+	close(fd);
+}
+
+static void accept_caller(struct listener *l)
+{
+	int fd = accept_one(l->watch.fd);
+
 	if (fd >= 0)
-		close(fd);
+		relay_caller(l, fd);
+	else if (errno == EINVAL) /* the socket was shut down and accepts no more clients */
+		loop_unwatch(&l->watch);
+}
+
+/* Relay all clients that are waiting now. */
+static void accept_backlog(const struct listener *l)
+{
+	_free_ struct accepted *all = NULL;
+	size_t n = 0, size = 0;
+	struct stat st;
+	int fd;
+
+	while (l->name.type != SOCK_DGRAM && n < ENDPOINTS_MAX && (fd = accept_one(l->watch.fd)) >= 0) {
+		all = grow(all, &size, n * sizeof(*all), sizeof(*all));
+		all[n++] = (struct accepted){fd, fstat(fd, &st) == 0 ? st.st_ino : 0};
+	}
+	call_drop_unaccepted(app_find(l->app), all, n);
+	for (size_t i = 0; i < n; i++)
+		if (all[i].fd >= 0)
+			relay_caller(l, all[i].fd);
 }
 
 /* Read as many datagrams as can be buffered. */
@@ -175,11 +217,28 @@ static void ready(void *of, uint32_t events)
 
 /* ---- state changes ---- */
 
+/* Tell netd which sockets are not this node's own servers. */
+static void save_kept(void)
+{
+	const struct listener *l;
+	FILE *f = NULL;
+
+	LIST_FOREACH(l, &listeners, entry)
+		if (l->tenure == WHILE_USED && (f = f ?: fopen(STREAMS_KEPT ".new", "we")))
+			fwrite(&(uint32_t){(uint32_t)l->own_inode}, sizeof(uint32_t), 1, f);
+	if (!f)
+		unlink(STREAMS_KEPT);
+	else if (fclose(f) == 0)
+		rename(STREAMS_KEPT ".new", STREAMS_KEPT);
+}
+
 static void free_listener(struct listener *l)
 {
 	LIST_REMOVE(l, entry);
 	loop_unwatch(&l->watch);
 	close(l->watch.fd);
+	if (l->tenure == WHILE_USED)
+		save_kept();
 	free(l);
 	listeners_n--;
 }
@@ -203,9 +262,14 @@ static void pass_creds(struct listener *l, bool ours)
 static void set_state(struct listener *l, enum endpoint_state state)
 {
 	pass_creds(l, state == ENDPOINT_HOME);
-	l->state = state;
+	if (state == ENDPOINT_HOME)
+		l->flags = fcntl(l->watch.fd, F_GETFL);
 	/* Another process may share this socket and accept a connection first, so accept() must not block. */
-	fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_HOME ? O_NONBLOCK : 0));
+	if (state == ENDPOINT_HOME || l->state == ENDPOINT_HOME)
+		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_HOME ? O_NONBLOCK : 0));
+	l->state = state;
+	if (state == ENDPOINT_HOME)
+		accept_backlog(l);
 	if (state == ENDPOINT_OVER)
 		free_listener(l);
 	else if (state != ENDPOINT_HOME)
@@ -230,31 +294,115 @@ static struct listener *find(const char *app, const struct streams_name *name)
 	return NULL;
 }
 
-int listener_take(const char *app, const struct streams_name *name, int sock)
+/* Does the name still lead to the socket? A program on this node may have removed or replaced the file. */
+static bool is_reachable(const struct listener *l)
 {
-	struct listener *l = find(app, name);
+	_close_ int file = unix_path_open(l->watch.fd);
+	char path[STREAMS_NAME_MAX + 1] = "";
+	struct stat own, st;
+
+	memcpy(path, l->name.text, l->name.len);
+	return !*path || (fstat(file, &own) == 0 && lstat(path, &st) == 0 && st.st_dev == own.st_dev &&
+			  st.st_ino == own.st_ino);
+}
+
+/* Close the socket, and remove what was created for it. */
+static void close_listener(struct listener *l)
+{
+	struct streams_name name = l->name;
+	bool is_own = l->tenure == UNTIL_EXIT;
+
+	set_state(l, ENDPOINT_OVER); /* restores blocking mode for other processes that share the socket */
+	proxy_listeners_server_gone(&name);
+	if (!is_own)
+		mount_points_vacate(&name);
+}
+
+/*
+ * Close a socket in the state HOME without losing a client that has connected. Removing a file that serves as
+ * a mount point would detach the mount.
+ */
+static void give_up(struct listener *l)
+{
+	struct listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
+
+	if (proxy_listeners_use(&l->name) != PROXY_UNUSED)
+		listener_set_access(l->watch.fd, &mount_point);
+	else
+		listener_remove_path(l->watch.fd, &l->name);
+	if (l->tenure != UNTIL_EXIT) /* otherwise a program of this node may share the socket */
+		shutdown(l->watch.fd, SHUT_RD);
+	accept_backlog(l);
+	close_listener(l);
+}
+
+/* Return a listener in the state TAKEN with a duplicate of sock, or NULL with errno set. */
+static struct listener *add_listener(const char *app, const char *home, const struct streams_name *name,
+				     int sock, enum tenure tenure)
+{
+	struct listener *old = find(app, name), *l;
+	_close_ int own = -1;
 	struct stat st;
 
-	if (fstat(sock, &st) < 0)
-		return -errno;
-	if (l)
-		free_listener(l); /* the application has replaced the socket */
-	l = calloc(1, sizeof(*l));
-	if (!l)
-		return -ENOMEM;
-	l->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = l};
-	if (l->watch.fd < 0) {
-		free(l);
-		return -errno;
-	}
+	if (old && old->state == ENDPOINT_HOME) /* the application has replaced the socket */
+		give_up(old);
+	else if (old)
+		free_listener(old);
+	own = fcntl(sock, F_DUPFD_CLOEXEC, 0);
+	if (own < 0 || fstat(own, &st) < 0 || !(l = calloc(1, sizeof(*l))))
+		return NULL;
+	l->watch = (struct watch){.fd = take_fd(own), .ready = ready, .of = l};
 	snprintf(l->app, sizeof(l->app), "%s", app);
-	l->flags = fcntl(sock, F_GETFL);
+	snprintf(l->home, sizeof(l->home), "%s", home);
+	l->tenure = tenure;
 	l->name = *name;
 	l->own_inode = st.st_ino;
 	l->state = ENDPOINT_TAKEN;
 	LIST_INSERT_HEAD(&listeners, l, entry);
 	listeners_n++;
+	if (tenure == WHILE_USED)
+		save_kept();
+	return l;
+}
+
+int listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
+{
+	return add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_EXIT)
+		       ? 0
+		       : -errno;
+}
+
+int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
+		     int sock)
+{
+	struct listener *l = add_listener(app, home, name, sock, WHILE_USED);
+
+	if (!l)
+		return -errno;
+	l->inode = inode;
+	set_state(l, ENDPOINT_LENT);
 	return 0;
+}
+
+static int make_in_child(void *spec)
+{
+	return listener_make(spec);
+}
+
+void listener_provide(const char *app, struct listener_spec *spec)
+{
+	struct listener *l = find(app, &spec->name);
+	_close_ int sock = -1;
+
+	if (l && (l->state != ENDPOINT_HOME || is_reachable(l))) {
+		if (l->tenure == WHILE_LISTED)
+			listener_set_access(l->watch.fd, spec);
+		return;
+	}
+	sock = as_user(0, 0, NULL, 0, make_in_child, spec);
+	l = sock < 0 ? NULL : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
+	if (l)
+		set_state(l, ENDPOINT_HOME);
 }
 
 static bool needs_senders(const struct listener *l, const char *app)
@@ -296,7 +444,8 @@ bool listener_holds(const char *app, uint32_t inode, const struct streams_name *
 {
 	struct listener *l = find(app, name);
 
-	if (!l || (l->state != ENDPOINT_HOME && l->state != ENDPOINT_LENT))
+	if (!l || l->state == ENDPOINT_TAKEN ||
+	    (l->state == ENDPOINT_HOME && l->name.type != SOCK_DGRAM && !is_reachable(l)))
 		return false;
 	if (inode) {
 		l->inode = inode;
@@ -310,6 +459,15 @@ bool listener_is(const char *app, const char *path)
 	struct streams_name name;
 
 	return streams_name(&name, path, strlen(path)) && find(app, &name);
+}
+
+bool listeners_have(const char *home, const struct streams_name *name)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+
+	while (l && (strcmp(l->home, home) || !is_name(&l->name, name)))
+		l = LIST_NEXT(l, entry);
+	return l;
 }
 
 int listener_give(const char *app, uint32_t inode, int *sock)
@@ -347,7 +505,13 @@ void listeners_decide(const char *app, enum streams_op op, const char *node)
 			continue;
 		if (op == STREAMS_WENT && node)
 			snprintf(l->node, sizeof(l->node), "%s", node);
-		if (state != l->state)
+		if (l->state == ENDPOINT_LENT && op == STREAMS_RUNS)
+			announce_arrived(app, &l->name);
+		if (l->state == ENDPOINT_LENT && op == STREAMS_UNDONE)
+			l->remounted_ms = loop_now() + REMOUNT_MS;
+		if (l->state == ENDPOINT_HOME && state == ENDPOINT_OVER)
+			give_up(l);
+		else if (state != l->state)
 			set_state(l, state);
 	}
 }
@@ -361,7 +525,7 @@ void listeners_decide(const char *app, enum streams_op op, const char *node)
  */
 void listener_remove_path(int sock, const struct streams_name *name)
 {
-	_close_ int file = ioctl(sock, SIOCUNIXFILE), above = -1;
+	_close_ int file = unix_path_open(sock), above = -1;
 	char path[STREAMS_NAME_MAX + 1] = "", dir[sizeof(path)];
 	const char *last;
 	struct stat own, st;
@@ -383,8 +547,33 @@ void listeners_ended(const char *app)
 		if (l->state != ENDPOINT_HOME || (app && strcmp(l->app, app)))
 			continue;
 		listener_remove_path(l->watch.fd, &l->name);
-		set_state(
-			l,
-			ENDPOINT_OVER); /* restores blocking mode for other processes that share the socket */
+		close_listener(l);
+	}
+}
+
+void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct streams_name *name), void *arg)
+{
+	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
+		next = LIST_NEXT(l, entry);
+		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_HOME && strcmp(l->app, app) == 0 &&
+		    !is_listed(arg, &l->name))
+			give_up(l);
+	}
+}
+
+static bool is_used(const struct listener *l)
+{
+	enum proxy_use use = proxy_listeners_use(&l->name);
+
+	return (use == PROXY_CONNECTS || (use == PROXY_COVERS && loop_now() < l->remounted_ms)) &&
+	       is_reachable(l);
+}
+
+void listeners_release(void)
+{
+	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
+		next = LIST_NEXT(l, entry);
+		if (l->tenure == WHILE_USED && l->state == ENDPOINT_HOME && !is_used(l))
+			give_up(l);
 	}
 }

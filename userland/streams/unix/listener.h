@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Keeps the listening UNIX sockets of applications that have left this, their home node. The path, the
- * backlog and queued clients are preserved. New connections are relayed to the application's current node
- * (call.h).
+ * Keeps the listening UNIX sockets of applications that have left this node. The path, the backlog and queued
+ * clients are preserved. New connections are relayed to the application's current node (call.h). The home node
+ * keeps a socket until the application exits, and other nodes while their applications may connect to it.
  *
  * A listener uses the states of a proxy endpoint: TAKEN -> HOME <-> LENT -> OVER.
  */
@@ -15,6 +15,8 @@
 
 #include "userland/lib/proto/streams.h"
 
+struct listener_spec;
+
 extern size_t listeners_n;
 
 /*
@@ -24,7 +26,19 @@ extern size_t listeners_n;
 struct caller *listener_caller(const struct streams_name *name, int fd);
 
 /* Handle STREAMS_LISTENS. The caller keeps ownership of sock. Return 0 or -errno. */
-int listener_take(const char *app, const struct streams_name *name, int sock);
+int listener_take(const char *app, const char *home, const struct streams_name *name, int sock);
+/* The same for STREAMS_ARRIVES. */
+int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
+		     int sock);
+/* On the home node, create a socket that the application serves, unless the name is in use. */
+void listener_provide(const char *app, struct listener_spec *spec);
+/* Close the sockets of listener_provide() that the application no longer lists. */
+void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct streams_name *name),
+		    void *arg);
+/* Close the sockets that were kept for local applications, if no such application remains. */
+void listeners_release(void);
+/* Is the name held for an application with this home? */
+bool listeners_have(const char *home, const struct streams_name *name);
 /*
  * Prepare the replies of a frozen application to the datagrams that it has already read; see dgrams_expect().
  * Only the first call after listener_take() has an effect.

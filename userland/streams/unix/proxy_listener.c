@@ -19,25 +19,20 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/mount_points.h"
 #include "userland/streams/unix/server.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/requests.h"
 
 #define CALLED (1ULL << 63) /* set in connection numbers not allocated by the home node */
 
-/* In the mode auto, where new connections go if the application has no open one. */
-enum route {
-	ROUTE_ANY,  /* to this node's server if there is one, otherwise to the home node */
-	ROUTE_NODE, /* to this node's server, which the application has been given; even while it restarts */
-	ROUTE_HOME, /* to the home node, because this node's server has the same home and has migrated */
-};
-
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct streams_name name;
 	struct watch watch; /* owns the socket; -1 if there is none */
-	enum route route;
+	bool is_auto;	    /* the application would use a server of this node */
+	bool uses_node;	    /* it has been given that server, and keeps it even while the server restarts */
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
@@ -63,9 +58,8 @@ static const char *choose_node(struct proxy_listener *s)
 	if (open)
 		return open;
 	memcpy(path, s->name.text, s->name.len);
-	if (s->route == ROUTE_ANY && home_names_is_served(path))
-		s->route = ROUTE_NODE;
-	return s->route == ROUTE_NODE ? requests_node : s->home;
+	s->uses_node = s->uses_node || home_names_is_served(path);
+	return s->uses_node ? requests_node : s->home;
 }
 
 /*
@@ -158,13 +152,17 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 {
 	struct proxy_listener *s;
 
-	if (sock < 0)
-		return strcmp(home, requests_node) ? 0 : -EALREADY;
+	if (sock < 0 && strcmp(home, requests_node) == 0)
+		return -EALREADY;
+	if (!name->len)
+		return 0;
 	s = get(app, name);
 	if (!s)
 		return -ENOMEM;
-	stop_listening(s); /* an old socket's path was removed */
 	snprintf(s->home, sizeof(s->home), "%s", home);
+	if (sock < 0)
+		return 0;
+	stop_listening(s); /* an old socket's path was removed */
 	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)
@@ -182,23 +180,44 @@ int proxy_listener_needed(const char *app, const struct streams_name *name)
 	if (!name->len)
 		return 0;
 	s = get(app, name);
-	return !s ? -ENOMEM : strcmp(choose_node(s), requests_node) ? 0 : -EEXIST;
+	if (!s)
+		return -ENOMEM;
+	s->is_auto = true;
+	return strcmp(choose_node(s), requests_node) ? 0 : -EEXIST;
 }
 
-bool proxy_listeners_server_leaves(const char *home, const struct streams_name *name)
+enum proxy_use proxy_listeners_use(const struct streams_name *name)
+{
+	enum proxy_use use = PROXY_UNUSED;
+	const struct proxy_listener *s;
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (use != PROXY_CONNECTS && memcmp(&s->name, name, sizeof(*name)) == 0)
+			use = s->is_auto ? PROXY_CONNECTS : PROXY_COVERS;
+	return use;
+}
+
+bool proxy_listeners_need(const char *path)
+{
+	const struct proxy_listener *s;
+	size_t len = strlen(path);
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (s->name.len >= len && memcmp(s->name.text, path, len) == 0 &&
+		    (s->name.len == len || s->name.text[len] == '/'))
+			return true;
+	return false;
+}
+
+void proxy_listeners_server_gone(const struct streams_name *name)
 {
 	struct proxy_listener *s;
-	bool any = false;
 
-	LIST_FOREACH(s, &proxy_listeners, entry) {
-		if (s->route == ROUTE_ANY || memcmp(&s->name, name, sizeof(*name)) ||
-		    strcmp(away_app_home_of(s->app), home))
-			continue;
-		s->route = ROUTE_HOME;
-		away_app_send_names(s->app, -1);
-		any = true;
-	}
-	return any;
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (s->uses_node && memcmp(&s->name, name, sizeof(*name)) == 0) {
+			s->uses_node = false;
+			away_app_send_names(s->app, -1);
+		}
 }
 
 static bool is_among(const struct proxy_listener *s, const json_t *names)
@@ -227,86 +246,21 @@ void proxy_listeners_accept(const char *app)
 			;
 }
 
-/*
- * Return the mount point used for a socket in the application's mount namespace: "/run/redis" for
- * "/run/redis/x.sock", or the socket's own path if it is not in a subdirectory of /run.
- */
-static struct streams_name mount_point_of(const struct streams_name *name)
-{
-	static const char below[] = "/run/";
-	const size_t n = sizeof(below) - 1;
-	struct streams_name place = *name;
-	const char *end;
-
-	if (name->len > n && memcmp(name->text, below, n) == 0 &&
-	    (end = memchr(name->text + n, '/', name->len - n)))
-		streams_name(&place, name->text, (size_t)(end - name->text));
-	return place;
-}
-
-/* A server has no proxy socket in the covered directory that holds its own socket. */
-static bool is_covered_by(const char *app, const void *directory)
-{
-	const struct streams_name *place = directory;
-	char path[STREAMS_NAME_MAX + 32];
-	struct statx st;
-
-	snprintf(path, sizeof(path), "/proc/%d/root%.*s", call_process(app), (int)place->len, place->text);
-	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
-	       st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
-}
-
-static bool is_needed(const struct streams_name *place)
-{
-	const struct proxy_listener *s;
-
-	LIST_FOREACH(s, &proxy_listeners, entry) {
-		struct streams_name other = mount_point_of(&s->name);
-
-		if (memcmp(&other, place, sizeof(other)) == 0 || memcmp(&s->name, place, sizeof(*place)) == 0)
-			return true;
-	}
-	return false;
-}
-
-/*
- * Remove a mount point if it was created only for that purpose; a program that has started using it will
- * have changed its mode. A user could swap the directory for a symlink, so the check and the unlink use the
- * same directory fd.
- */
-static void remove_mount_point(const struct streams_name *place)
-{
-	char path[STREAMS_NAME_MAX + 1] = "", dir[sizeof(path)];
-	const char *last;
-	_close_ int above = -1;
-	struct stat st;
-
-	memcpy(path, place->text, place->len);
-	last = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
-	snprintf(dir, sizeof(dir), "%.*s", (int)(last - path), path);
-	above = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-	    (st.st_mode & 07777) != STREAMS_MADE || (st.st_uid && !S_ISSOCK(st.st_mode)))
-		return;
-	if (S_ISDIR(st.st_mode))
-		unlinkat(above, last, AT_REMOVEDIR);
-	else if (S_ISSOCK(st.st_mode))
-		unlinkat(above, last, 0);
-}
-
 void proxy_listeners_forget(const char *app)
 {
+	bool any = false;
+
 	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
-		struct streams_name name = s->name, place = mount_point_of(&name);
+		struct streams_name name = s->name;
 
 		next = LIST_NEXT(s, entry);
 		if (app && strcmp(s->app, app))
 			continue;
 		free_proxy_socket(s);
-		/* a socket added later is its own mount point if its directory existed */
-		if (!is_needed(&name))
-			remove_mount_point(&name);
-		if (!is_needed(&place) && !(app && away_apps_match(app, is_covered_by, &place)))
-			remove_mount_point(&place);
+		mount_points_vacate(&name);
+		any = true;
 	}
+	if (any)
+		listeners_release();
+	mount_points_sweep();
 }

@@ -31,10 +31,18 @@ void proxy_listeners_accept(const char *app);
 void proxy_listeners_forget(const char *app);
 /* STREAMS_NEEDS_PROXY. */
 int proxy_listener_needed(const char *app, const struct streams_name *name);
-/*
- * An application with this home, which listens on `name`, is leaving this node. Applications with the same
- * home have used its socket directly, and now need a proxy socket. Return true if there are any.
- */
-bool proxy_listeners_server_leaves(const char *home, const struct streams_name *name);
+
+/* The strongest claim that a local application has to a path of this node. */
+enum proxy_use {
+	PROXY_UNUSED,
+	PROXY_COVERS,	/* the path or its directory is a mount point */
+	PROXY_CONNECTS, /* in the mode auto, the application connects to the socket at the path */
+};
+
+enum proxy_use proxy_listeners_use(const struct streams_name *name);
+/* May an application need this path, or a path below it, as a mount point? */
+bool proxy_listeners_need(const char *path);
+/* A socket that was kept for a migrated server has been closed, so its clients need proxy sockets. */
+void proxy_listeners_server_gone(const struct streams_name *name);
 
 #endif

@@ -209,7 +209,8 @@ static void use_stream(const struct ask *a, int carrier)
 
 	if (app && a->is.kind == ASK_APP)
 		note_place(app, a->node);
-	if (app ? app->undecided : a->is.kind != ASK_CALL) {
+	/* If the application has left meanwhile, this node would report its connections as closed. */
+	if ((app && app->undecided) || (a->is.kind == ASK_CALL ? is_obsolete(a) : !app)) {
 		close(carrier);
 		return;
 	}

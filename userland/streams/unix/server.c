@@ -15,8 +15,11 @@
 #include "ckpt/external/home_names.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/requests.h"
+#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/listener.h"
 
 #define KEY_MAX (STREAMS_NODE_MAX + 24)
 
@@ -71,11 +74,16 @@ static const char *node_of(const struct endpoint *h)
 	return *h->node ? h->node : requests_node;
 }
 
+static void attach(struct endpoint *h, struct server *s)
+{
+	h->server = s;
+	if (s)
+		LIST_INSERT_HEAD(&s->endpoints, h, of_server);
+}
+
 void server_attach(struct endpoint *h, const struct streams_name *name, const struct ucred *owner)
 {
-	h->server = get(h->app->name, node_of(h), name, owner);
-	if (h->server)
-		LIST_INSERT_HEAD(&h->server->endpoints, h, of_server);
+	attach(h, get(h->app->name, node_of(h), name, owner));
 }
 
 /* An accepted socket has a name of its own, and its peer's name is that of a client. */
@@ -131,6 +139,15 @@ const char *server_node(const char *app, const struct streams_name *name)
 
 /* ---- migration ---- */
 
+const char *server_lasting_node(const char *app, const char *node, const struct streams_name *name)
+{
+	const char *home = away_app_home_of(app);
+
+	return strcmp(node, requests_node) == 0 && (announce_has(home, name) || listeners_have(home, name))
+		       ? home
+		       : node;
+}
+
 static const char *key_of(const struct endpoint *h, char key[KEY_MAX])
 {
 	snprintf(key, KEY_MAX, "%s/%" PRIx64, node_of(h), h->number);
@@ -150,41 +167,43 @@ int servers_save(const char *name, int file)
 
 		if (s && is_open(h))
 			json_object_set_new(all, key_of(h, key),
-					    json_pack("[s# i i i]", s->name.text, (int)s->name.len,
-						      s->owner.uid, s->owner.gid, s->name.type));
+					    json_pack("[s# i i i s]", s->name.text, (int)s->name.len,
+						      s->owner.uid, s->owner.gid, s->name.type,
+						      server_lasting_node(name, s->node, &s->name)));
 	}
 	text = json_object_size(all) ? json_dumps(all, JSON_COMPACT) : NULL;
 	json_decref(all);
 	return !text ? -ENOENT : write(file, text, strlen(text)) == (ssize_t)strlen(text) ? 0 : -EIO;
 }
 
-static bool read_entry(json_t *value, struct streams_name *name, struct ucred *owner)
+/* Return the server of a saved connection, or NULL. Release 0.2 names only the connection's node. */
+static struct server *get_saved(const char *app, const char *key, json_t *value)
 {
-	const char *path;
+	const char *path, *lasting = json_string_value(json_array_get(value, 4));
+	char node[STREAMS_NODE_MAX];
+	struct streams_name name;
+	struct ucred owner = {0};
 	int type;
 
-	if (!value || json_unpack(value, "[s i i i]", &path, &owner->uid, &owner->gid, &type) < 0 ||
-	    !streams_name(name, path, strlen(path)))
-		return false;
-	name->type = (uint32_t)type;
-	return true;
+	if (!value || json_unpack(value, "[s i i i]", &path, &owner.uid, &owner.gid, &type) < 0 ||
+	    !streams_name(&name, path, strlen(path)))
+		return NULL;
+	name.type = (uint32_t)type;
+	snprintf(node, sizeof(node), "%.*s", (int)strcspn(lasting ?: key, "/"), lasting ?: key);
+	return get(app, node, &name, &owner);
 }
 
 int servers_load(const char *app, int file)
 {
 	json_t *all = json_loadfd(file, 0, NULL), *value;
-	struct streams_name name;
-	struct ucred owner = {0};
 	const char *key;
 
 	servers_unload(app);
 	json_object_foreach(all, key, value)
 	{
-		char node[STREAMS_NODE_MAX];
-		struct server *s;
+		struct server *s = get_saved(app, key, value);
 
-		snprintf(node, sizeof(node), "%.*s", (int)strcspn(key, "/"), key);
-		if (read_entry(value, &name, &owner) && (s = get(app, node, &name, &owner)))
+		if (s)
 			s->awaited = true;
 	}
 	loaded = loaded ?: json_object();
@@ -193,13 +212,12 @@ int servers_load(const char *app, int file)
 
 void server_attach_restored(struct endpoint *h)
 {
-	struct streams_name name;
-	struct ucred owner = {0};
 	char key[KEY_MAX];
 
-	if (h && !h->server &&
-	    read_entry(json_object_get(json_object_get(loaded, h->app->name), key_of(h, key)), &name, &owner))
-		server_attach(h, &name, &owner);
+	if (!h || h->server)
+		return;
+	key_of(h, key);
+	attach(h, get_saved(h->app->name, key, json_object_get(json_object_get(loaded, h->app->name), key)));
 }
 
 void servers_unload(const char *app)

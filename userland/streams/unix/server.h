@@ -23,6 +23,11 @@ void server_detach(struct endpoint *h);
 /* Return the node to which the application's open connections to `name` lead, or NULL if there are none. */
 const char *server_node(const char *app, const struct streams_name *name);
 
+/*
+ * Return the node through which the application reaches the server `name` on `node` after it has left this
+ * node. A server with the same home may leave as well, and only the home node keeps its socket for good.
+ */
+const char *server_lasting_node(const char *app, const char *node, const struct streams_name *name);
 /* STREAMS_SERVERS_SAVE and STREAMS_SERVERS_LOAD. Return 0 or -errno; -ENOENT if there is nothing to save. */
 int servers_save(const char *app, int file);
 int servers_load(const char *app, int file);

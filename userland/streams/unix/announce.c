@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/announce.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ckpt/external/own_sockets.h"
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/supervisor.h"
+#include "userland/streams/unix/carrier.h"
+#include "userland/streams/unix/listener.h"
+
+/* ---- on the application's current node ---- */
+
+struct served {
+	LIST_ENTRY(served) entry;
+	char app[STREAMS_APP_MAX];
+	json_t *list;
+	uint64_t version; /* unique to this content; 0 while the list is incomplete */
+};
+
+static LIST_HEAD(, served) lists = LIST_HEAD_INITIALIZER(lists);
+
+static struct served *find(const char *app)
+{
+	struct served *s = LIST_FIRST(&lists);
+
+	while (s && strcmp(s->app, app))
+		s = LIST_NEXT(s, entry);
+	return s;
+}
+
+/* Return NULL if the application is on its home node, or if there is no memory. */
+static struct served *get(const char *app)
+{
+	struct served *s = find(app);
+
+	if (s || strcmp(away_app_home_of(app), requests_node) == 0 || !(s = calloc(1, sizeof(*s))))
+		return s;
+	snprintf(s->app, sizeof(s->app), "%s", app);
+	s->list = json_object();
+	LIST_INSERT_HEAD(&lists, s, entry);
+	return s;
+}
+
+int announce_set(const char *app, int file)
+{
+	struct served *s = get(app);
+	json_t *list;
+
+	if (!s)
+		return -ESRCH;
+	if (supervisor_is_known(app)) /* a frozen application also has CRIU's sockets */
+		return -EAGAIN;
+	if (file < 0)
+		return 0;
+	list = json_loadfd(file, 0, NULL);
+	if (!list)
+		return -EPROTO;
+	if (!s->version || !json_equal(list, s->list))
+		s->version = requests_number();
+	json_decref(s->list);
+	s->list = list;
+	announce_send();
+	return 0;
+}
+
+void announce_arrived(const char *app, const struct streams_name *name)
+{
+	struct served *s = get(app);
+	char key[OWN_SOCKETS_KEY];
+
+	if (s && !s->version)
+		json_object_set_new(s->list, own_sockets_key(name, key), json_null());
+}
+
+bool announce_has(const char *home, const struct streams_name *name)
+{
+	const struct served *s = LIST_FIRST(&lists);
+	char key[OWN_SOCKETS_KEY];
+
+	own_sockets_key(name, key);
+	while (s && (!json_object_get(s->list, key) || strcmp(away_app_home_of(s->app), home)))
+		s = LIST_NEXT(s, entry);
+	return s;
+}
+
+void announce_forget(const char *app)
+{
+	struct served *s = find(app);
+
+	if (!s)
+		return;
+	LIST_REMOVE(s, entry);
+	json_decref(s->list);
+	free(s);
+}
+
+static void send_list(const struct served *s)
+{
+	const char *home = away_app_home_of(s->app);
+	const struct app *app = s->version && strcmp(home, requests_node) ? app_find(s->app) : NULL;
+	struct carrier *c = app ? carrier_to_home(app, home) : NULL;
+	_free_ char *text = NULL;
+
+	if (!c || c->announced == s->version)
+		return;
+	c->announced = s->version;
+	text = json_dumps(s->list, JSON_COMPACT);
+	if (text && strlen(text) <= FRAME_DATA)
+		carrier_put(c, &(struct frame){.kind = FRAME_SERVES, .data = text, .len = strlen(text)});
+}
+
+void announce_send(void)
+{
+	const struct served *s;
+
+	LIST_FOREACH(s, &lists, entry)
+		send_list(s);
+}
+
+/* ---- on the home node ---- */
+
+/* A reboot has also removed the directories in /run. */
+static void make_parents(json_t *list, const char *path)
+{
+	struct listener_spec dir;
+	char key[OWN_SOCKETS_KEY];
+
+	for (const char *end = runfiles_place(path); end && (end = strchr(end, '/')); end++) {
+		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
+		if (own_sockets_read(key, json_object_get(list, key), &dir) && !dir.name.type)
+			runfiles_make_dir(key, dir.mode, dir.uid, dir.gid);
+	}
+}
+
+static bool is_listed(void *list, const struct streams_name *name)
+{
+	char key[OWN_SOCKETS_KEY];
+
+	return json_object_get(list, own_sockets_key(name, key));
+}
+
+int announce_take(const struct carrier *c, const struct frame *f)
+{
+	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, NULL) : NULL, *value;
+	struct listener_spec spec;
+	const char *key;
+
+	if (!json_is_object(list)) {
+		json_decref(list);
+		return -EPROTO;
+	}
+	listeners_only(c->app->name, is_listed, list);
+	json_object_foreach(list, key, value)
+	{
+		if (!own_sockets_read(key, value, &spec) || !spec.name.type)
+			continue;
+		make_parents(list, key);
+		listener_provide(c->app->name, &spec);
+	}
+	json_decref(list);
+	return 0;
+}

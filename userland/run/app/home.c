@@ -21,6 +21,7 @@
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/loop.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/served_sockets.h"
 
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
@@ -127,7 +128,7 @@ static void apply_list(int list)
 
 /*
  * Receives the listener list from ssi-streams. Returns its fd or -errno: -EPIPE if ssi-streams has exited,
- * and -ENODATA if it asks for the current list to be applied again.
+ * -ENODATA if it asks for the current list to be applied again, and -EAGAIN if there is no list.
  */
 static int recv_names(void)
 {
@@ -144,6 +145,10 @@ static int recv_names(void)
 
 	if (n < 0 && errno == EAGAIN)
 		return -EAGAIN;
+	if (n > 0 && word == STREAMS_ASK_SERVES) {
+		served_sockets_report();
+		return -EAGAIN;
+	}
 	if (c && c->cmsg_type == SCM_RIGHTS)
 		memcpy(&file, CMSG_DATA(c), sizeof(file));
 	return file >= 0 ? file : n > 0 ? -ENODATA : -EPIPE;
@@ -153,8 +158,11 @@ static int recv_names(void)
 static void await_names(void)
 {
 	struct pollfd p = {.fd = line.fd, .events = POLLIN};
-	_close_ int list = poll(&p, 1, NAMES_MS) > 0 ? recv_names() : -1;
+	int64_t until_ms = loop_now_ms() + NAMES_MS, left_ms;
+	_close_ int list = -EAGAIN;
 
+	while (list == -EAGAIN && (left_ms = until_ms - loop_now_ms()) > 0 && poll(&p, 1, (int)left_ms) > 0)
+		list = recv_names();
 	if (list < 0 || app_prepare() < 0)
 		return;
 	apply_list(take_fd(list));
@@ -205,6 +213,7 @@ static int register_with_streams(void)
 	line.fd = fd;
 	loop_watch(&line);
 	watch_mounts();
+	served_sockets_report();
 	return 0;
 }
 
@@ -254,6 +263,7 @@ void home_unregister(void)
 {
 	loop_timer(&again, -1);
 	loop_timer(&settled, -1);
+	served_sockets_stop();
 	drop(&line);
 	drop(&mounts);
 	drop(&worker);

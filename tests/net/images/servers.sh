@@ -16,23 +16,13 @@ tmpdir
 # shellcheck disable=SC2086
 images_begin $SERVERS
 cp "$TEST_TOP/tests/net/support/images/client.py" "$SHARE"
-REGISTRY=127.0.0.1:5000
 
 step "start the registry"
 # Guests start the packages' own services.
 for node in n1 n2; do
 	on $node sh -c '[ ! -d /run/systemd/system ] || systemctl stop docker-registry postgresql "postgresql@*"'
 done
-perl -e 'print "user:", crypt("secret", q($2b$04$abcdefghijklmnopqrstuu)), "\n"' >"$SHARE/htpasswd"
-cat >"$SHARE/registry.yml" <<END
-version: 0.1
-storage: {filesystem: {rootdirectory: /tmp/registry}}
-http: {addr: "$REGISTRY"}
-auth: {htpasswd: {realm: test, path: /share/htpasswd}}
-END
-on n1 sh -c "mkdir -p /etc/containers; printf '[[registry]]\nlocation = \"$REGISTRY\"\ninsecure = true\n' >/etc/containers/registries.conf
-	setsid docker-registry serve /share/registry.yml >/tmp/registry.log 2>&1 </dev/null &"
-wait_for "the registry" 60 on n1 nc -z 127.0.0.1 5000
+registry_begin
 for server in $SERVERS; do
 	on n1 skopeo copy -q --dest-creds user:secret "$IMAGES:$server" "docker://$REGISTRY/$server:1"
 done

@@ -31,6 +31,15 @@ static const char *last_component(const char *name)
 	return slash ? slash + 1 : name;
 }
 
+/* A digest selects the image, and skopeo rejects a name that also has a tag. */
+static void drop_tag_before_digest(char *reference)
+{
+	char *last = reference + (last_component(reference) - reference), *digest = strchr(last, '@');
+
+	if (digest)
+		memmove(last + strcspn(last, ":@"), digest, strlen(digest) + 1);
+}
+
 static bool complete_name(const char *transport, const char *name, char *out)
 {
 	size_t first = strcspn(name, "/");
@@ -40,9 +49,12 @@ static bool complete_name(const char *transport, const char *name, char *out)
 	if (name[strspn(name, NAME_BYTES)] || strchr("-./:@", *name) || strchr(":@", *last) ||
 	    strstr(name, "//"))
 		return false;
-	return snprintf(out, LENGTH_MAX, "%s%s%s%s%s", transport, on_hub ? HUB : "",
-			on_hub && !strchr(on_hub, '/') ? "library/" : "", on_hub ?: name,
-			strpbrk(last, ":@") ? "" : ":latest") < LENGTH_MAX;
+	if (snprintf(out, LENGTH_MAX, "%s%s%s%s%s", transport, on_hub ? HUB : "",
+		     on_hub && !strchr(on_hub, '/') ? "library/" : "", on_hub ?: name,
+		     strpbrk(last, ":@") ? "" : ":latest") >= LENGTH_MAX)
+		return false;
+	drop_tag_before_digest(out);
+	return true;
 }
 
 static bool complete_path(const char *given, const char *path, char *out)

@@ -14,6 +14,7 @@
 #include "userland/lib/util/safe_path.h"
 
 #define NAMES	   IMAGE_STORE "/images"
+#define LOCKS	   "/run/netssi/imports" /* has one byte for each reference */
 #define ID_LENGTH  12
 #define LINK_TRIES 3 /* netd removes empty directories from the store at any time */
 
@@ -23,13 +24,27 @@ static const char *text_of(json_t *o, const char *key)
 }
 
 /* References are too long for file names, so their FNV-1a hash is used. */
-static void name_path(const char *reference, const char *suffix, char out[PATH_MAX])
+static uint64_t hash_of(const char *reference)
 {
 	uint64_t hash = 0xcbf29ce484222325;
 
 	for (; *reference; reference++)
 		hash = (hash ^ (unsigned char)*reference) * 0x100000001b3;
-	snprintf(out, PATH_MAX, NAMES "/%016llx%s", (unsigned long long)hash, suffix);
+	return hash;
+}
+
+static void name_path(const char *reference, const char *suffix, char out[PATH_MAX])
+{
+	snprintf(out, PATH_MAX, NAMES "/%016llx%s", (unsigned long long)hash_of(reference), suffix);
+}
+
+int image_store_lock(const char *reference)
+{
+	const struct flock byte = {
+		.l_type = F_WRLCK, .l_start = (off_t)(hash_of(reference) >> 2), .l_len = 1};
+	_close_ int fd = open(LOCKS, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+	return fd < 0 || fcntl(fd, F_SETLKW, &byte) < 0 ? -1 : take_fd(fd);
 }
 
 json_t *image_store_find(const char *reference)

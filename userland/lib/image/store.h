@@ -17,6 +17,11 @@
 
 /* Returns a new reference to the description of a stored image, or NULL. */
 json_t *image_store_find(const char *reference);
+/*
+ * Waits until no other process imports `reference`. Returns an fd that holds the lock, or -1 if there is no
+ * lock, which only costs time.
+ */
+int image_store_lock(const char *reference);
 /* Opens a new file without a name for image_store_add(). Returns the fd or -errno. */
 int image_store_create(void);
 /* Stores and names the file `fd`, whose content has the hexadecimal digest `sha256`. Returns 0 or -errno. */

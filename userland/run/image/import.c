@@ -23,6 +23,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/image/login.h"
 
 #define SHA256_TEXT  65
 #define DIGEST	     "sha256:"
@@ -82,6 +83,7 @@ static void __attribute__((noreturn)) exec_tool(const struct import *im, const s
 	dup2(t->output, 1);
 	dup2(errors, 2);
 	umask(022);
+	image_login_select(im->reference);
 	if (!t->confined || confine(im->work) == 0)
 		execvp(t->argv[0], (char *const *)t->argv);
 	dprintf(2, "%s", strerror(errno));
@@ -236,6 +238,20 @@ static int pull(struct import *im)
 	return run_tool(im, &copy);
 }
 
+/* The copy in the layout is in the OCI format, which has no HEALTHCHECK. Schema 1 has no original. */
+static int read_config(struct import *im, int to)
+{
+	char pinned[IMAGE_REFERENCE_MAX];
+	const struct tool original = {{"skopeo", "--tmpdir", im->work, "inspect", "--config", "--raw",
+				       pinned},
+				      to,
+				      image_reference_is_path(im->reference)};
+	const struct tool copy = {{"skopeo", "inspect", "--config", "--raw", "oci:layout:image"}, to, true};
+
+	image_reference_pin(im->reference, im->digest, pinned);
+	return run_tool(im, &original) ?: lseek(to, 0, SEEK_END) ? 0 : run_tool(im, &copy);
+}
+
 static int unpack(struct import *im)
 {
 	const struct timespec epoch[2] = {0};
@@ -243,15 +259,13 @@ static int unpack(struct import *im)
 	_close_ int config = mkdirat(dir, CONTENT, 0700) < 0 ? -1
 							     : openat(dir, CONTENT "/" ROOT_CONFIG,
 								      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	const struct tool inspect = {
-		{"skopeo", "inspect", "--config", "--raw", "oci:layout:image"}, config, true};
 	const struct tool umoci = {
 		{"umoci", "raw", "unpack", "--image", "layout:image", CONTENT "/" ROOT_FILES}, 2, true};
 	struct stat st;
 
 	if (config < 0)
 		return failed(im, im->work, -errno);
-	if (run_tool(im, &inspect) < 0 || run_tool(im, &umoci) < 0)
+	if (read_config(im, config) < 0 || run_tool(im, &umoci) < 0)
 		return -1;
 	if (fstatat(dir, CONTENT "/" ROOT_FILES, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
 		return failed(im, "the image's root", -ENOTDIR);
@@ -307,12 +321,24 @@ static int update(struct import *im, const char *known)
 	return err;
 }
 
+/* Starts that wait for the lock find the image that the first one has imported. */
+static json_t *find_or_lock(const char *reference, bool compares, int *lock)
+{
+	json_t *stored = compares ? NULL : image_store_find(reference);
+
+	if (stored)
+		return stored;
+	*lock = image_store_lock(reference);
+	return image_store_find(reference);
+}
+
 json_t *image_import(const char *reference, enum image_pull pull)
 {
 	struct import im = {.reference = reference, .scratch.lock = -1, .error = "it was removed meanwhile"};
-	json_t *stored = image_store_find(reference);
 	bool compares = pull == PULL_ALWAYS ||
 			(pull == PULL_DEFAULT && !image_reference_is_registry(reference));
+	_close_ int lock = -1;
+	json_t *stored = find_or_lock(reference, compares, &lock);
 	int err;
 
 	if (!stored && pull == PULL_NEVER)

@@ -4,6 +4,7 @@
 # Helpers for the tests of ssi-run --image. build.sh has those that build the images.
 #
 #   images_begin NAME...   after cluster_up, build these images as $IMAGES:NAME. $SHARE is /share on the nodes.
+#   registry_begin         start a registry at $REGISTRY on n1, for user:secret; needs the layer docker-registry
 #   migrate APP NODE       migrate, and print the result as JSON
 #   inside APP CMD...      run CMD in the application
 #   stop APP               terminate the application and wait until it has exited
@@ -13,7 +14,7 @@
 need skopeo umoci mkfs.erofs
 
 # shellcheck disable=SC2034
-IMAGES=oci:/share/layout AS_SERVER=()
+IMAGES=oci:/share/layout AS_SERVER=() REGISTRY=127.0.0.1:5000
 
 images_begin()
 {
@@ -27,6 +28,21 @@ images_begin()
 	# CRIU needs CAP_SYS_RESOURCE to read the limits of another user's process.
 	# shellcheck disable=SC2034
 	((0x$capabilities >> 24 & 1)) || AS_SERVER=(--env SERVER_UID=0)
+}
+
+registry_begin()
+{
+	# shellcheck disable=SC2016
+	perl -e 'print "user:", crypt("secret", q($2b$04$abcdefghijklmnopqrstuu)), "\n"' >"$SHARE/htpasswd"
+	cat >"$SHARE/registry.yml" <<END
+version: 0.1
+storage: {filesystem: {rootdirectory: /tmp/registry}}
+http: {addr: "$REGISTRY"}
+auth: {htpasswd: {realm: test, path: /share/htpasswd}}
+END
+	on n1 sh -c "mkdir -p /etc/containers; printf '[[registry]]\nlocation = \"$REGISTRY\"\ninsecure = true\n' >/etc/containers/registries.conf
+		setsid docker-registry serve /share/registry.yml >/tmp/registry.log 2>&1 </dev/null &"
+	wait_for "the registry" 60 on n1 nc -z 127.0.0.1 5000
 }
 
 migrate() { on n1 netctl migrate "$1" "$2" -j | jq -c '.[0]'; }

@@ -31,6 +31,7 @@
 #include "ckpt/job.h"
 #include "ckpt/processes.h"
 #include "ckpt/criu/terminals.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 
@@ -39,6 +40,7 @@
 #define LOG_LEVEL	 2 /* errors and warnings */
 #define CRIU_FD		 3 /* the RPC socket's fd in CRIU */
 #define PIPE_FD		 4 /* first of the three stdio pipes */
+#define WORKER_FD	 7 /* see NESTED_WORKER_KEY */
 #define FIRST_STEP_MS	 1
 #define REQUEST_OVERHEAD 64 /* bytes reserved for the enclosing request */
 
@@ -100,6 +102,15 @@ static void put_external(struct criu_rpc *m, json_t *keys)
 	}
 }
 
+static void put_inherited(struct criu_rpc *m, const char *key, int fd)
+{
+	struct criu_rpc entry = {0};
+
+	rpc_put_text(&entry, CRIU_INHERIT_KEY, key);
+	rpc_put_int(&entry, CRIU_INHERIT_FD, (uint64_t)fd);
+	rpc_put_message(m, CRIU_OPTS_INHERIT_FD, &entry);
+}
+
 /* The image directory is passed as an fd number of this process, which CRIU opens through /proc. */
 static void put_options(struct criu_rpc *m, const struct criu *c)
 {
@@ -129,14 +140,13 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 	if (j->root != j->init)
 		rpc_put_int(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
 	for (int i = 0; restore && i < 3; i++) {
-		struct criu_rpc pipe = {0};
 		char key[64];
 
 		snprintf(key, sizeof(key), "pipe:[%llu]", (unsigned long long)j->pipes[i].inode);
-		rpc_put_text(&pipe, CRIU_INHERIT_KEY, key);
-		rpc_put_int(&pipe, CRIU_INHERIT_FD, (uint64_t)(PIPE_FD + i));
-		rpc_put_message(m, CRIU_OPTS_INHERIT_FD, &pipe);
+		put_inherited(m, key, PIPE_FD + i);
 	}
+	if (restore && nested_pids())
+		put_inherited(m, NESTED_WORKER_KEY, WORKER_FD);
 	for (size_t i = 0; i < json_array_size(j->watched); i++)
 		rpc_put_text(m, CRIU_OPTS_IRMAP_SCAN_PATHS, json_string_value(json_array_get(j->watched, i)));
 	if (c->type == CRIU_DUMP)
@@ -203,11 +213,13 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
 {
-	int fds[4] = {sock, -1, -1, -1};
+	int fds[5] = {sock};
 	int n = restore ? 4 : 1;
 
 	for (int i = 1; i < n; i++)
 		fds[i] = j->pipes[i - 1].fd;
+	if (restore && nested_pids())
+		fds[n++] = pidfd_open(getppid(), 0);
 	for (int i = 0; i < n; i++)
 		fds[i] = fcntl(fds[i], F_DUPFD, 20);
 	for (int i = 0; i < n; i++)
@@ -405,6 +417,7 @@ int criu_until(struct criu *c, const char *point)
 		err = recv_response(c, &r);
 		if (err == 0 && r.type != CRIU_NOTIFY)
 			return r.success && !point ? 0 : -EIO;
+		c->root = (pid_t)r.pid;
 		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
 		if (c->waits)
 			return strcmp(point, CRIU_COULD_RUN) == 0 ? check_plugin(c) : 0;

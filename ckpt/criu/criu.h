@@ -24,6 +24,8 @@
 #define CRIU_ALL_STOPPED "query-ext-files" /* dump: the processes are frozen; nothing is written yet */
 /* dump: the images are written; the processes are still frozen */
 #define CRIU_WRITTEN "post-dump"
+/* restore: the root process exists in its namespaces, and has no children or files yet */
+#define CRIU_FORKED "setup-namespaces"
 /* restore: the processes exist but are stopped; TCP is in repair mode */
 #define CRIU_RESTORED  "post-restore"
 #define CRIU_COULD_RUN "pre-resume"  /* restore: only resuming the processes remains */
@@ -39,6 +41,7 @@ struct criu {
 	struct ckpt_job *job;	 /* borrowed */
 	enum criu_req_type type; /* CRIU_DUMP, CRIU_SINGLE_PRE_DUMP or CRIU_RESTORE */
 	pid_t pid;		 /* 0 if not started */
+	pid_t root;		 /* restore, at CRIU_FORKED: the root process */
 	int sock;		 /* RPC socket; hangs up when CRIU exits */
 	int dir;		 /* image directory */
 	int first_image;	 /* restore: FIFO on which CRIU awaits its first image; -1 once sent */

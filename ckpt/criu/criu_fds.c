@@ -8,6 +8,7 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -54,7 +55,8 @@ static int by_id(const void *a, const void *b)
 
 static int visit_descriptor(struct search *s, pid_t pid, struct rpc_reader descriptor)
 {
-	const struct ckpt_fd f = {.pid = pid, .fd = (int)criu_field(descriptor, FD_NUMBER).value};
+	const struct ckpt_fd f = {.pid = nested_pid_outer(pid),
+				  .fd = (int)criu_field(descriptor, FD_NUMBER).value};
 	const struct wanted key = {.id = criu_field(descriptor, FD_ID).value};
 	struct wanted *w = bsearch(&key, s->list, s->n, sizeof(key), by_id);
 	_close_ int fd = -1;

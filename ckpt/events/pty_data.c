@@ -19,6 +19,7 @@
 
 #include "ckpt/events/parts.h"
 #include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -243,7 +244,8 @@ static bool is_empty(json_t *data)
 /* Replaces the contents of the terminal that `data` names. */
 static int refill(json_t *data)
 {
-	const struct ckpt_fd f = {.pid = (pid_t)saved_int(data, "pid"), .fd = (int)saved_int(data, "fd")};
+	const struct ckpt_fd f = {.pid = nested_pid_outer((pid_t)saved_int(data, "pid")),
+				  .fd = (int)saved_int(data, "fd")};
 	_close_ int master = fds_get(&f), slave = master < 0 ? -1 : open_slave(master);
 
 	if (slave < 0)
@@ -304,7 +306,8 @@ static void take_terminal(const struct end *e, bool slave_open)
 	json_t *data = slave < 0 ? NULL : take(master, slave);
 
 	if (!is_empty(data)) {
-		json_object_update_new(data, json_pack("{si si}", "pid", e->pid, "fd", e->fd));
+		json_object_update_new(data,
+				       json_pack("{si si}", "pid", nested_pid_inner(e->pid), "fd", e->fd));
 		json_array_append(taken, data);
 		put(master, slave, data); /* pty_data_save() repeats this and reports errors */
 	}

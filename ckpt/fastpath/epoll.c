@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/export.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
 #define READ_SIZE (256 << 10)
@@ -113,7 +114,7 @@ static int by_pid_and_fd(const void *a, const void *b)
 {
 	const struct export_fd *x = a, *y = b;
 
-	return x->pid != y->pid ? x->pid - y->pid : x->is.fd - y->is.fd;
+	return x->pid != y->pid ? nested_pid_inner(x->pid) - nested_pid_inner(y->pid) : x->is.fd - y->is.fd;
 }
 
 /*
@@ -130,7 +131,7 @@ static void find_socket(const struct export_state *x, const struct fastpath_epol
 		if (!f || f->is.inode != l->inode)
 			continue;
 		l->socket = f;
-		l->entry.pid = holder[i].pid;
+		l->entry.pid = nested_pid_inner(holder[i].pid);
 		l->entry.epoll = holder[i].fd;
 	}
 }

@@ -15,6 +15,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/repair.h"
 #include "ckpt/proc/peers.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 
@@ -36,7 +37,7 @@ void *export_append(struct export_list *l, const void *data, size_t len)
 
 static int by_pid(const void *a, const void *b)
 {
-	return *(const pid_t *)a - *(const pid_t *)b;
+	return nested_pid_inner(*(const pid_t *)a) - nested_pid_inner(*(const pid_t *)b);
 }
 
 static int list_processes(struct export_state *x, const pid_t *pids)
@@ -204,7 +205,7 @@ static void read_sockets(struct export_state *x)
 
 static void put_fd(struct export_fd *f, struct export_list *fds, struct export_list *connections)
 {
-	struct fastpath_fd out = {f->pid, f->is.fd, FASTPATH_VISIBLE, f->is.cloexec};
+	struct fastpath_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec};
 
 	if (f->hidden) {
 		struct fastpath_connection c = {f->is.state, f->profile, (uint32_t)(fds->len / sizeof(out)),

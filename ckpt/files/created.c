@@ -65,9 +65,10 @@ bool created_is_listed(json_t *paths, const char *path, int fd)
 	return listed && created_key_of(key, fd) && strcmp(key, listed) == 0;
 }
 
+/* The first process is skipped, because it can be PID 1 of a nested namespace. */
 static pid_t find_init(const pid_t *pids)
 {
-	pid_t pid = pids ? *pids : 0;
+	pid_t pid = pids && *pids ? procfs_stat(*pids).parent : 0;
 
 	while (pid > 0 && fds_inner_pid(pid) != 1)
 		pid = procfs_stat(pid).parent;

@@ -28,6 +28,7 @@
 #include "ckpt/preload/blocked_calls.h"
 #include "ckpt/preload/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
@@ -80,6 +81,7 @@ void blocked_call_note(pid_t tid)
 		return;
 	call = blocked_call_find(tid, &regs);
 	remember(&call);
+	call.tid = nested_pid_inner(tid);
 	if (call.method != RESUME_NOTHING)
 		tracee_save(BLOCKED_CALLS_FILE, &call, sizeof(call));
 }
@@ -98,8 +100,10 @@ static void load_saved_calls(void)
 	loaded = true;
 	snprintf(path, sizeof(path), "%s/" BLOCKED_CALLS_FILE, dir);
 	f = fopen(path, "re");
-	while (f && fread(&call, sizeof(call), 1, f) == 1)
+	while (f && fread(&call, sizeof(call), 1, f) == 1) {
+		call.tid = nested_pid_outer(call.tid);
 		remember(&call);
+	}
 	if (f)
 		fclose(f);
 }

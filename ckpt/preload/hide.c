@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
 #define EXPORTED __attribute__((visibility("default")))
@@ -72,7 +73,7 @@ EXPORTED DIR *fdopendir(int fd)
 	d = real(fd);
 	pid = d && criu_get_image_dir ? process_of(fd, "/fd") : 0;
 	if (pid && pid != getpid())
-		begin_listing(d, pid);
+		begin_listing(d, nested_pid_inner(pid));
 	return d;
 }
 

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
 #define EXPORTED  __attribute__((visibility("default")))
@@ -56,7 +57,7 @@ static const struct fastpath_handover *map_handover(int dir)
 /* Returns a pidfd whose number no socket needs. */
 static int open_worker(pid_t pid)
 {
-	_close_ int low = pidfd_open(pid, 0);
+	_close_ int low = nested_open_worker(pid);
 	int high = low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, image.fd[to - 1].fd);
 
 	check(high < 0 ? -errno : 0, "TCP connections", image.fd[from].fd);

@@ -16,6 +16,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
 #include "ckpt/proc/bound_thread.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
 static struct bound_thread *bound; /* maps BOUND_THREAD_FILE */
@@ -44,7 +45,7 @@ void same_cpu_end(void)
 {
 	if (!bound || !bound->tid)
 		return;
-	affinity_restore(bound->tid, &bound->cpus);
+	affinity_restore(nested_pid_outer(bound->tid), &bound->cpus);
 	bound->tid = 0;
 	sched_setaffinity(0, sizeof(own_cpus), &own_cpus);
 }
@@ -68,7 +69,7 @@ void same_cpu_begin(pid_t tid)
 		return;
 	CPU_ZERO(&one);
 	CPU_SET((size_t)cpu, &one);
-	bound->tid = tid;
+	bound->tid = nested_pid_inner(tid);
 	sched_setaffinity(0, sizeof(one), &one);
 	sched_setaffinity(tid, sizeof(one), &one);
 }

@@ -20,6 +20,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
@@ -63,7 +64,9 @@ void stop_report_note(pid_t tid)
 	    tfind((void *)(intptr_t)tid, &noted, by_id))
 		return;
 	tsearch((void *)(intptr_t)tid, &noted, by_id);
-	tracee_save(STOPPED_FILE, &(struct stopped){tid, procfs_stat(tid).parent, was_reported(tid)},
+	tracee_save(STOPPED_FILE,
+		    &(struct stopped){nested_pid_inner(tid), nested_pid_inner(procfs_stat(tid).parent),
+				      was_reported(tid)},
 		    sizeof(struct stopped));
 }
 
@@ -124,11 +127,11 @@ static void release(const struct stopped *s)
 		uint64_t signals;
 		struct timespec timeout;
 	} args = {.signals = 1ULL << (SIGCHLD - 1)};
-	struct remote parent = {.tid = s->parent};
-	bool pending = has_sigchld(s->parent);
+	struct remote parent = {.tid = nested_pid_outer(s->parent)};
+	bool pending = has_sigchld(parent.tid);
 	unsigned long at;
 
-	release_threads(s->pid);
+	release_threads(nested_pid_outer(s->pid));
 	if (s->reported)
 		remote_call(&parent, SYS_waitid, P_PID, (unsigned long)s->pid, 0,
 			    WSTOPPED | WNOHANG | __WALL);

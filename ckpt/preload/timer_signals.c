@@ -13,6 +13,7 @@
 
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 
 #define BATCH 32
@@ -31,7 +32,7 @@ static bool is_new(pid_t tid, const siginfo_t *info, struct timer_signal *out)
 
 	if (info->si_code != SI_TIMER && (info->si_code != SI_KERNEL || info->si_signo != SIGALRM))
 		return false;
-	out->pid = (int32_t)procfs_status(tid, "Tgid", 0, tid);
+	out->pid = nested_pid_inner((pid_t)procfs_status(tid, "Tgid", 0, tid));
 	out->timer = info->si_code == SI_TIMER ? info->si_timerid : TIMER_SIGNAL_ALARM;
 	if (tfind(out, &seen, compare) || !(copy = malloc(sizeof(*copy))))
 		return false;

@@ -27,6 +27,8 @@ static bool depends_on_init(pid_t pid, pid_t init)
 
 bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd)
 {
+	if (init == cmd) /* the program is PID 1 of a nested namespace, and has no ssi-init */
+		return false;
 	for (; pids && *pids; pids++)
 		if (*pids != init &&
 		    (getpgid(*pids) == init || (*pids != cmd && depends_on_init(*pids, init))))

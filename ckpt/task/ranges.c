@@ -22,9 +22,9 @@ static void keep_error(int *err, long result)
 		*err = (int)result;
 }
 
-static long file_offset(const struct task_range *range)
+static long file_offset(const struct remote *r, const struct task_range *range)
 {
-	_procfs_ struct procfs maps = procfs_open(range->pid, "maps");
+	_procfs_ struct procfs maps = procfs_open(r->tid, "maps");
 	struct procfs_map map;
 
 	while (procfs_next_map(&maps, &map))
@@ -40,9 +40,9 @@ static long open_mapped(struct remote *r, const struct task_range *range)
 	struct stat st;
 	ssize_t len;
 
-	snprintf(link, sizeof(link), "/proc/%d/root", range->pid);
+	snprintf(link, sizeof(link), "/proc/%d/root", r->tid);
 	len = readlink(link, root, sizeof(root) - 1);
-	snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", range->pid, range->start, range->end);
+	snprintf(link, sizeof(link), "/proc/%d/map_files/%llx-%llx", r->tid, range->start, range->end);
 	if (readlink(link, path, sizeof(path) - 1) < 0 || lstat(link, &st) < 0)
 		return -errno;
 	if (len <= 1 || strncmp(path, root, (size_t)len) != 0)
@@ -55,7 +55,7 @@ static long open_mapped(struct remote *r, const struct task_range *range)
 /* No fd refers to the open file of CRIU's mapping, so the mapping is replaced with one of a locked file. */
 static long map_locked(struct remote *r, const struct task_range *range)
 {
-	const long offset = file_offset(range), fd = offset < 0 ? offset : open_mapped(r, range);
+	const long offset = file_offset(r, range), fd = offset < 0 ? offset : open_mapped(r, range);
 	long result;
 
 	if (fd < 0)

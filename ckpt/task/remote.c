@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -197,8 +198,9 @@ int remote_end(struct remote *r)
 	return 0;
 }
 
-int remote_select(struct remote *r, pid_t tid)
+int remote_select(struct remote *r, pid_t saved_tid)
 {
+	pid_t tid = nested_pid_outer(saved_tid);
 	int err = tid == r->tid ? 0 : remote_end(r);
 
 	r->tid = tid;

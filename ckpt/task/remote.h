@@ -44,7 +44,10 @@ int remote_step(pid_t tid, bool *stop_consumed);
 /* Returns 0, or -errno if the thread is damaged and must not resume. `r` can be used again. */
 int remote_end(struct remote *r);
 
-/* Switches to another thread, so that consecutive records of one thread share the set-up. */
-int remote_select(struct remote *r, pid_t tid);
+/*
+ * Switches to the thread that has this ID in the images, so that consecutive records of one thread share the
+ * set-up. r->tid is then the ID for the caller's own system calls.
+ */
+int remote_select(struct remote *r, pid_t saved_tid);
 
 #endif

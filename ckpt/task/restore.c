@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "ckpt/task/attributes.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
 struct restore {
@@ -67,15 +68,27 @@ static int open_readers(struct restore *s, int images)
 	return s->read_threads < 0 || s->read_ranges < 0 ? -errno : 0;
 }
 
+/* A thread outside a nested PID namespace can have the same ID as one inside. */
+static void keep_application(struct tasks *all)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < all->threads; i++)
+		if (nested_pid_inner(all->thread[i].outer_tid) == all->thread[i].tid)
+			all->thread[kept++] = all->thread[i];
+	all->threads = kept;
+}
+
 static int read_restored(struct restore *s)
 {
 	int err;
 
 	tasks_free(&s->is);
 	err = tasks_read(&s->is, s->read_threads, 0);
+	keep_application(&s->is);
 	for (size_t i = 0; !err && i < s->was.ranges; i++)
 		if (!i || s->was.range[i].pid != s->was.range[i - 1].pid)
-			err = tasks_read(&s->is, s->read_ranges, s->was.range[i].pid);
+			err = tasks_read(&s->is, s->read_ranges, nested_pid_outer(s->was.range[i].pid));
 	tasks_sort(&s->is);
 	return err;
 }
@@ -110,9 +123,9 @@ static void correct_attribute(struct restore *s, const struct task_thread *was, 
 	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
 
 	if (i == ATTR_LOCK_FUTURE)
-		limit = lift_lock_limit(was->pid);
+		limit = lift_lock_limit(s->remote.tid);
 	record(s, task_attributes[i].set(&s->remote, was, was->value[i]));
-	reset_lock_limit(was->pid, limit);
+	reset_lock_limit(s->remote.tid, limit);
 }
 
 static int correct_thread(struct restore *s, const struct task_thread *was)
@@ -134,7 +147,7 @@ static int correct_thread(struct restore *s, const struct task_thread *was)
 	}
 	/* The kernel omits the CPUs that this node lacks. If none remains, the thread may use all. */
 	if (task_is_pinned(was))
-		sched_setaffinity(was->tid, sizeof(was->cpus), (const cpu_set_t *)was->cpus);
+		sched_setaffinity(s->remote.tid, sizeof(was->cpus), (const cpu_set_t *)was->cpus);
 	return 0;
 }
 
@@ -147,9 +160,9 @@ static int correct_range(struct restore *s, const struct task_range *was)
 	if (err || !lacks)
 		return err;
 	if (lacks & (RANGE_LOCKED | RANGE_LOCKED_ON_FAULT))
-		limit = lift_lock_limit(was->pid);
+		limit = lift_lock_limit(s->remote.tid);
 	record(s, task_range_restore(&s->remote, was, lacks));
-	reset_lock_limit(was->pid, limit);
+	reset_lock_limit(s->remote.tid, limit);
 	return 0;
 }
 

@@ -51,7 +51,7 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
-	userland/lib/kernel/procfs.c,)
+	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c,)
 $(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/tls.c userland/lib/proto/handoff.c \
 	userland/lib/util/log.c,-lssl -lcrypto)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/kernel/nested_pids.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/pidfd.h>
+
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/grow.h"
+
+int inherit_fd_lookup_id(const char *key) __attribute__((weak)); /* CRIU exports this to plugins */
+
+struct pair {
+	pid_t from, to;
+};
+
+struct table {
+	struct pair *pair; /* sorted by `from` */
+	size_t n, size;
+};
+
+static struct table to_inner, to_outer;
+
+bool nested_pids(void)
+{
+	return getenv(NESTED_PIDS_ENV);
+}
+
+static int by_from(const void *a, const void *b)
+{
+	return ((const struct pair *)a)->from - ((const struct pair *)b)->from;
+}
+
+static void add(struct table *t, pid_t from, pid_t to)
+{
+	t->pair = grow(t->pair, &t->size, t->n * sizeof(*t->pair), sizeof(*t->pair));
+	t->pair[t->n++] = (struct pair){from, to};
+}
+
+static void each_id(const char *dir, void (*fn)(pid_t id))
+{
+	DIR *d = opendir(dir);
+	struct dirent *e;
+
+	while (d && (e = readdir(d)))
+		if (atoi(e->d_name) > 0)
+			fn(atoi(e->d_name));
+	if (d)
+		closedir(d);
+}
+
+static void add_thread(pid_t outer)
+{
+	pid_t inner = (pid_t)procfs_status(outer, "NSpid", 1, 0);
+
+	if (!inner)
+		return;
+	add(&to_inner, outer, inner);
+	add(&to_outer, inner, outer);
+}
+
+static void add_process(pid_t outer)
+{
+	char dir[32];
+
+	snprintf(dir, sizeof(dir), "/proc/%d/task", outer);
+	each_id(dir, add_thread);
+}
+
+static void read_tables(void)
+{
+	to_inner.n = to_outer.n = 0;
+	each_id("/proc", add_process);
+	if (!to_inner.n)
+		return;
+	qsort(to_inner.pair, to_inner.n, sizeof(struct pair), by_from);
+	qsort(to_outer.pair, to_outer.n, sizeof(struct pair), by_from);
+}
+
+/* The tables are read once, because stopped processes create no threads. */
+static pid_t translate(const struct table *t, pid_t id)
+{
+	const struct pair *found;
+
+	if (!nested_pids())
+		return id;
+	if (!t->n)
+		read_tables();
+	found = t->n ? bsearch(&(struct pair){.from = id}, t->pair, t->n, sizeof(*found), by_from) : NULL;
+	return found ? found->to : NESTED_PID_NONE;
+}
+
+pid_t nested_pid_inner(pid_t outer)
+{
+	return translate(&to_inner, outer);
+}
+
+pid_t nested_pid_outer(pid_t inner)
+{
+	return translate(&to_outer, inner);
+}
+
+int nested_open_worker(pid_t worker)
+{
+	return nested_pids() && inherit_fd_lookup_id ? inherit_fd_lookup_id(NESTED_WORKER_KEY)
+						     : pidfd_open(worker, 0);
+}

@@ -28,6 +28,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
+#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
@@ -78,7 +79,7 @@ static int patch_images(struct ckpt_job *j)
 	int err = (j->lazy ? ckpt_lazy_mark(j->dir) : 0) ?: ckpt_reserved_mark(j->dir);
 
 	err = err ?: socket_state_patch(j->dir);
-	err = err ?: adopt_mark(j->dir, j->root);
+	err = err ?: (nested_pids() ? 0 : adopt_mark(j->dir, j->root));
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
@@ -121,6 +122,17 @@ static int fix_names(struct ckpt_job *j)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
 			 strerror(-err));
 	return err;
+}
+
+/* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */
+static int mount_nested_proc(struct ckpt_job *j, struct criu *criu)
+{
+	int err = nested_pids() ? criu_until(criu, CRIU_FORKED) : 0;
+
+	if (err || !nested_pids())
+		return err;
+	j->init = j->root = criu->root;
+	return root_mount_proc(j->root, true, j->error);
 }
 
 /* ---- restored, stopped processes ---- */
@@ -182,7 +194,8 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 		fd[n++] = (struct pollfd){.fd = pidfd_open(j->init, 0), .events = POLLIN};
 	while (d && n < max && (e = readdir(d)))
 		if (sscanf(e->d_name, "ids-%d.img%n", &pid, &end) == 1 && !e->d_name[end])
-			fd[n++] = (struct pollfd){.fd = pidfd_open(pid, 0), .events = POLLIN};
+			fd[n++] =
+				(struct pollfd){.fd = pidfd_open(nested_pid_outer(pid), 0), .events = POLLIN};
 	if (d)
 		closedir(d);
 	return n;
@@ -249,6 +262,7 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp, j->error);
 	if (!err)
 		criu_raise_priority(&criu);
+	err = err ?: mount_nested_proc(j, &criu);
 	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(j->error);
 	err = err ?: ckpt_events_load(j);
 	/*

@@ -245,7 +245,11 @@ static int rename_to_version(const char *dir, const char *to, unsigned int *numb
 /* Returns the oldest format that can describe the checkpoint, so that older releases can restore it. */
 static int oldest_format(json_t *manifest)
 {
-	if (json_object_get(json_object_get(manifest, "desc"), "image"))
+	json_t *desc = json_object_get(manifest, "desc"), *image = json_object_get(desc, "image");
+
+	if (json_object_get(desc, "hostname") || json_object_get(image, "layout"))
+		return 5;
+	if (image)
 		return 4;
 	if (json_object_get(json_object_get(manifest, "images"), CKPT_FASTPATH))
 		return 3;

@@ -152,6 +152,8 @@ bool files_is_virtual(const char *path)
 {
 	static const char *const roots[] = {"/proc", "/sys", "/dev"};
 
+	if (image_in_overlay(path))
+		return false;
 	path = image_inner(path) ?: path;
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))

@@ -4,13 +4,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/loop.h>
+#include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
 
+#include "ckpt/proc/namespaces.h"
+#include "ckpt/root/provided.h"
+#include "ckpt/root/volume.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
@@ -20,6 +27,7 @@
 #define LOOP_TRIES 16 /* another process may take the free device first */
 #define INERT	   (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
 #define DEV	   ROOT_PARTS "/dev"
+#define CGROUP	   ROOT_PARTS "/cgroup"
 #define PROC	   ROOT_PARTS "/proc"
 
 /*
@@ -90,13 +98,13 @@ static int attach(int tree, int place)
 												      : 0;
 }
 
-/* `attributes` apply to the top mount only. `flags` is 0 or AT_RECURSIVE. */
+/* `flags` is 0 or AT_RECURSIVE. A file system that the node mounts later would lack the attributes. */
 static int bind_fd(int source, int place, unsigned int flags, unsigned int attributes)
 {
-	struct mount_attr attr = {.attr_set = attributes};
+	struct mount_attr attr = {.attr_set = attributes, .propagation = MS_PRIVATE};
 	_close_ int tree = open_tree(source, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | flags);
 
-	if (tree < 0 || mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof(attr)) < 0)
+	if (tree < 0 || mount_setattr(tree, "", AT_EMPTY_PATH | flags, &attr, sizeof(attr)) < 0)
 		return -errno;
 	return attach(tree, place);
 }
@@ -111,6 +119,20 @@ static int bind_path(const char *source, const char *place, unsigned int attribu
 
 /* ---- /dev and /proc ---- */
 
+static int make_dev_links(int dev)
+{
+	static const char *const links[][2] = {{"ptmx", "pts/ptmx"},
+					       {"fd", "/proc/self/fd"},
+					       {"stdin", "/proc/self/fd/0"},
+					       {"stdout", "/proc/self/fd/1"},
+					       {"stderr", "/proc/self/fd/2"}};
+
+	for (size_t i = 0; i < COUNT(links); i++)
+		if (symlinkat(links[i][1], dev, links[i][0]) < 0)
+			return -errno;
+	return 0;
+}
+
 static int make_dev(void)
 {
 	static const struct {
@@ -118,23 +140,15 @@ static int make_dev(void)
 		unsigned int major, minor;
 	} devices[] = {{"null", 1, 3},	 {"zero", 1, 5},    {"full", 1, 7},
 		       {"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0}};
-	static const char *const links[][2] = {{"ptmx", "pts/ptmx"},
-					       {"fd", "/proc/self/fd"},
-					       {"stdin", "/proc/self/fd/0"},
-					       {"stdout", "/proc/self/fd/1"},
-					       {"stderr", "/proc/self/fd/2"}};
 	_close_ int dev = open(DEV, O_PATH | O_CLOEXEC);
 
 	for (size_t i = 0; i < COUNT(devices); i++)
 		if (mknodat(dev, devices[i].name, S_IFCHR | 0666,
 			    makedev(devices[i].major, devices[i].minor)))
 			return -errno;
-	for (size_t i = 0; i < COUNT(links); i++)
-		if (symlinkat(links[i][1], dev, links[i][0]) < 0)
-			return -errno;
 	if (mkdirat(dev, "pts", 0755) < 0 || mkdirat(dev, "shm", 0755) < 0)
 		return -errno;
-	return bind_path("/dev/pts", DEV "/pts", 0) ?: bind_path("/dev/shm", DEV "/shm", INERT);
+	return make_dev_links(dev) ?: bind_path("/dev/pts", DEV "/pts", 0) ?: bind_path("/dev/shm", DEV "/shm", INERT);
 }
 
 /* Makes one of the supervisor's sockets reachable, if it has that socket. */
@@ -149,13 +163,13 @@ static int add_socket(const char *variable, const char *place)
 }
 
 /* UID 0 can change or read these parts of /proc without any capability. */
-static int make_proc(void)
+static int protect_proc(void)
 {
 	static const char *const read_only[] = {
 		PROC "/sys",  PROC "/sysrq-trigger", PROC "/irq",    PROC "/bus",	   PROC "/fs",
 		PROC "/acpi", PROC "/scsi",	     PROC "/asound", PROC "/dynamic_debug"};
 	static const char *const hidden[] = {PROC "/kcore", PROC "/keys", PROC "/timer_list"};
-	int err = bind_path("/proc", PROC, 0);
+	int err = 0;
 
 	for (size_t i = 0; !err && i < COUNT(read_only); i++)
 		if (access(read_only[i], F_OK) == 0)
@@ -164,6 +178,22 @@ static int make_proc(void)
 		if (access(hidden[i], F_OK) == 0)
 			err = bind_path(DEV "/null", hidden[i], MOUNT_ATTR_RDONLY);
 	return err;
+}
+
+static int make_proc(void)
+{
+	return image_root.nested ? 0 : bind_path("/proc", PROC, 0) ?: protect_proc();
+}
+
+/* The caller is in the application's cgroup namespace, so the mount shows only that cgroup. */
+static int make_cgroup(void)
+{
+	if (image_root.layout == IMAGE_LAYOUT_BASIC)
+		return 0;
+	if (mkdir(CGROUP, 0755) < 0 ||
+	    mount("cgroup2", CGROUP, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
+		return -errno;
+	return 0;
 }
 
 static int make_parts(char error[CKPT_ERROR_MAX])
@@ -183,7 +213,7 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	    move_mount(image, "", AT_FDCWD, ROOT_LOWER, MOVE_MOUNT_F_EMPTY_PATH) < 0)
 		return failed(error, image_root.file, -errno);
 	err = make_dev() ?: add_socket("NOTIFY_SOCKET", ROOT_PARTS ROOT_NOTIFY) ?: add_socket(NOTICE_ENV, ROOT_PARTS ROOT_NOTICE);
-	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc());
+	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc()) ?: failed(error, "/sys/fs/cgroup", make_cgroup());
 }
 
 int root_prepare(char error[CKPT_ERROR_MAX])
@@ -260,11 +290,12 @@ static int open_source(const struct image_mount *m)
 static int bind_listed(int root, const struct image_mount *m, char error[CKPT_ERROR_MAX])
 {
 	const bool writable = m->kind == IMAGE_VOLUME || m->kind == IMAGE_BIND;
+	const unsigned int flags = image_root.layout == IMAGE_LAYOUT_BASIC ? 0 : AT_RECURSIVE;
 	int source = open_source(m), err;
 
 	if (source == -ENOENT && m->kind == IMAGE_NODE_FILE)
 		return 0;
-	err = bind_inside(root, source, m->place, 0, INERT | (writable ? 0 : MOUNT_ATTR_RDONLY));
+	err = bind_inside(root, source, m->place, flags, INERT | (writable ? 0 : MOUNT_ATTR_RDONLY));
 	if (source == -ENOENT)
 		snprintf(error, CKPT_ERROR_MAX, "cannot mount %.800s: it does not exist on this node",
 			 m->source);
@@ -277,23 +308,101 @@ static int bind_listed(int root, const struct image_mount *m, char error[CKPT_ER
 	return err;
 }
 
+/* A device is read-only so that the program cannot change its owner or mode, which would not migrate. */
+static int bind_device(int root, const char *name)
+{
+	char source[64];
+	struct stat st;
+
+	snprintf(source, sizeof(source), DEV "/%s", name);
+	if (stat(source, &st) < 0) /* the supervisor lacks this socket */
+		return 0;
+	return bind_inside(root, open_trusted(source), source + strlen(ROOT_PARTS), 0,
+			   S_ISDIR(st.st_mode) ? 0 : MOUNT_ATTR_RDONLY);
+}
+
+static int bind_basic_dev(int root)
+{
+	struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
+
+	return bind_inside(root, open_trusted(DEV), "/dev", AT_RECURSIVE, 0)
+		       ?: mount_setattr(root, "dev", AT_SYMLINK_NOFOLLOW, &read_only, sizeof(read_only)) < 0
+			  ? -errno
+			  : 0;
+}
+
+static int bind_dev(int root)
+{
+	int err = 0;
+
+	if (image_root.layout == IMAGE_LAYOUT_BASIC)
+		return bind_basic_dev(root);
+	for (const char *const *name = image_devices; !err && *name; name++)
+		err = bind_device(root, *name);
+	return err;
+}
+
+static int bind_sys(int root)
+{
+	int err = bind_inside(root, open_trusted("/sys"), "/sys", 0, MOUNT_ATTR_RDONLY);
+
+	if (err || image_root.layout == IMAGE_LAYOUT_BASIC)
+		return err;
+	return bind_inside(root, open_trusted(CGROUP), "/sys/fs/cgroup", 0, MOUNT_ATTR_RDONLY);
+}
+
+/* This is the last step, for which a waiting ssi-init polls. */
+static int bind_proc(int root, char error[CKPT_ERROR_MAX])
+{
+	return failed(error, "/proc", bind_inside(root, open_trusted(PROC), "/proc", AT_RECURSIVE, 0))
+		       ?: failed(error, ROOT_READY, mkdir(ROOT_READY, 0755) < 0 ? -errno : 0);
+}
+
+/*
+ * Gives a new layer a /dev that hides the image's. A layer that has been mounted before is not empty. Returns
+ * 1 if the layer is new, 0 if it is not, or -errno.
+ */
+static int begin_layer(void)
+{
+	_close_ int dev = -1;
+	char path[PATH_MAX];
+
+	if (image_root.layout == IMAGE_LAYOUT_BASIC || !root_is_empty(AT_FDCWD, image_root.layer))
+		return 0;
+	snprintf(path, sizeof(path), "%s/dev", image_root.layer);
+	dev = mkdir(path, 0755) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dev < 0 || fsetxattr(dev, "trusted.overlay.opaque", "y", 1, 0) < 0)
+		return -errno;
+	return make_dev_links(dev) ?: 1;
+}
+
+static int fill_root(int root, bool is_new, char error[CKPT_ERROR_MAX])
+{
+	int err = 0;
+
+	for (const struct image_mount *m = image_root.mounts;
+	     is_new && !err && m < image_root.mounts + image_root.n_mounts; m++)
+		if (m->kind == IMAGE_VOLUME && (err = root_fill_volume(root, m)) < 0)
+			snprintf(error, CKPT_ERROR_MAX,
+				 "cannot copy the image's %.400s to the empty directory %.400s: %s", m->place,
+				 m->source, strerror(-err));
+	if (!err && image_root.layout != IMAGE_LAYOUT_BASIC && (err = root_provide_files(root, is_new)) < 0)
+		snprintf(error, CKPT_ERROR_MAX, "cannot write the node's files to /etc in the image: %s",
+			 strerror(-err));
+	return err;
+}
+
 static int assemble(char error[CKPT_ERROR_MAX])
 {
-	int err = failed(error, "the writable layer", mount_overlay());
+	const int is_new = begin_layer();
+	int err = failed(error, "the writable layer", is_new < 0 ? is_new : mount_overlay());
 	_close_ int root = open(IMAGE_ROOT, O_PATH | O_CLOEXEC);
 
-	/* /dev is read-only because files that the program created there would not migrate. */
-	err = err
-		      ?: failed(error, "/dev",
-				bind_inside(root, open_trusted(DEV), "/dev", AT_RECURSIVE,
-					    MOUNT_ATTR_RDONLY));
-	err = err ?: failed(error, "/proc", bind_inside(root, open_trusted(PROC), "/proc", AT_RECURSIVE, 0));
-	err = err
-		      ?: failed(error, "/sys",
-				bind_inside(root, open_trusted("/sys"), "/sys", 0, MOUNT_ATTR_RDONLY));
+	err = err ?: fill_root(root, is_new, error);
+	err = err ?: failed(error, "/dev", bind_dev(root)) ?: failed(error, "/sys", bind_sys(root));
 	for (size_t i = 0; !err && i < image_root.n_mounts; i++)
 		err = bind_listed(root, &image_root.mounts[i], error);
-	return err ?: failed(error, ROOT_READY, mkdir(ROOT_READY, 0755) < 0 ? -errno : 0);
+	return err || image_root.nested ? err : bind_proc(root, error);
 }
 
 int root_mount(char error[CKPT_ERROR_MAX])
@@ -303,4 +412,39 @@ int root_mount(char error[CKPT_ERROR_MAX])
 
 	umask(mask);
 	return err;
+}
+
+/* ---- /proc of a nested PID namespace ---- */
+
+/* Returns 0 or an errno. */
+static int mount_own_proc(void *flags)
+{
+	return mount("proc", PROC, "proc", *(unsigned long *)flags, NULL) < 0 ? errno : 0;
+}
+
+/* A proc file system shows the PID namespace of the process that mounts it. */
+static int mount_proc_of(pid_t program, unsigned long flags)
+{
+	static char stack[16384] __attribute__((aligned(16)));
+	int err = spaces_enter(program, "pid", CLONE_NEWPID), status = 0;
+	pid_t child;
+
+	if (err)
+		return err;
+	/* Copying the address space would add to the downtime. */
+	child = clone(mount_own_proc, stack + sizeof(stack), CLONE_VM | CLONE_FILES | CLONE_VFORK | SIGCHLD,
+		      &flags);
+	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
+		err = -errno;
+	spaces_enter(1, "pid", CLONE_NEWPID);
+	return err ?: WIFEXITED(status) ? -WEXITSTATUS(status) : -ECHILD;
+}
+
+int root_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX])
+{
+	unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC | (nofollow ? MS_NOSYMFOLLOW : 0);
+	_close_ int root = open(IMAGE_ROOT, O_PATH | O_CLOEXEC);
+	int err = program ? mount_proc_of(program, flags) : -mount_own_proc(&flags);
+
+	return failed(error, "/proc", err ?: protect_proc()) ?: bind_proc(root, error);
 }

@@ -7,6 +7,9 @@
 #ifndef SSI_CKPT_ROOT_MOUNT_H
 #define SSI_CKPT_ROOT_MOUNT_H
 
+#include <stdbool.h>
+#include <sys/types.h>
+
 #include "ckpt/error.h"
 
 #define ROOT_PARTS "/run/netssi/image"	 /* a tmpfs with the parts of the root */
@@ -25,6 +28,11 @@
 int root_prepare(char error[CKPT_ERROR_MAX]);
 /* Assembles the root once the writable layer and the volumes are in place. */
 int root_mount(char error[CKPT_ERROR_MAX]);
+/*
+ * Completes the root of a program that is PID 1 of a nested PID namespace. `program` is its PID in the outer
+ * one, or 0 for the caller. With `nofollow`, the symlinks in /proc stay disabled until ckpt_nofollow(false).
+ */
+int root_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX]);
 
 /* Returns an fd for a read-only mount of an EROFS file that is attached nowhere, or -errno. */
 int root_open_image(const char *file);

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pty.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/app_image.h"
 #include "userland/run/app/command.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
@@ -64,20 +64,11 @@ static int open_pipes(struct session *s)
 		if (pipe(p) < 0)
 			return -1;
 		fchown(p[0], run.opts.uid, run.opts.gid); /* for /dev/stdout */
+		app_image_open_pipe(p[0]);
 		s->stdio[i] = p[i > 0];
 		(i ? s->pump.sources : s->pump.sinks)[i] = p[i == 0];
 	}
 	return 0;
-}
-
-static void join_ipc_namespace(void)
-{
-	char path[32];
-	_close_ int ns = -1;
-
-	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", MAIN_PID);
-	ns = open(path, O_RDONLY | O_CLOEXEC);
-	setns(ns, CLONE_NEWIPC);
 }
 
 static int exec_command(const struct session *s, json_t *request)
@@ -91,7 +82,6 @@ static int exec_command(const struct session *s, json_t *request)
 	setpgid(0, 0);
 	if (s->terminal)
 		tcsetpgrp(0, getpid());
-	join_ipc_namespace();
 	if (!argv)
 		return RUN_EXIT;
 	argv[0] = "/bin/sh";
@@ -192,7 +182,7 @@ static void start_session(struct supervisor_request rq, json_t *args, int stream
 	_close_ int record = start_record_fd();
 	_free_ char *blob = json_dumps(args, JSON_COMPACT);
 	pid_t pid = space_run(&run.space, session_main, blob, (int[]){stream, record}, 2,
-			      SPACE_APART | SPACE_SESSION);
+			      SPACE_APART | SPACE_SESSION | SPACE_BESIDE);
 
 	if (pid < 0)
 		supervisor_error(rq, NULL, "cannot start a session: %s", strerror(-pid));

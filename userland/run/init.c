@@ -8,6 +8,7 @@
  * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
  * starts only once those directories exist, which gives time to migrate the application to the node that
  * has them (remote_start.c). If $SSI_IMAGE_WORKDIR is set, CMD runs in an image's root.
+ * As PID 1 of an image's nested namespace, ssi-init becomes CMD instead of forking it.
  * ssi-init may be migrated too, so it is small, statically linked and keeps no
  * file open except /dev/null.
  */
@@ -86,6 +87,8 @@ static void await_dirs(void)
 
 static const char *exec_remedy(const char *program, int err)
 {
+	if (err == ENOEXEC)
+		return "use a program or an image that was built for this node's architecture";
 	if (err == ENOENT && strchr(program, '/') && access(program, F_OK) == 0)
 		return "its interpreter is missing; check its first line, which must not end in CRLF";
 	if (err == ENOENT && strchr(program, ' '))
@@ -161,15 +164,22 @@ static int reopen_null(void)
 	return 0;
 }
 
-/* The image need not contain its working directory. */
-static int enter_workdir(char *dir)
+/* The image need not contain its working directory. A new one belongs to the program's user. */
+static int enter_workdir(char *dir, uid_t uid, gid_t gid)
 {
 	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
 		*slash = '\0';
 		mkdir(dir, 0755);
 	}
-	mkdir(dir, 0755);
-	return chdir(dir);
+	return mkdir(dir, 0755) == 0 && chown(dir, uid, gid) < 0 ? -1 : chdir(dir);
+}
+
+static void set_host_variable(void)
+{
+	char name[HOST_NAME_MAX + 1];
+
+	if (gethostname(name, sizeof(name)) == 0)
+		setenv("HOSTNAME", name, 0);
 }
 
 /* The capabilities are dropped first, because the working directory may lead through /proc/1/root. */
@@ -179,13 +189,15 @@ static void launch(char **argv)
 
 	umask(022);
 	if (!workdir || chroot(IMAGE_ROOT) < 0 || chdir("/") < 0 || reopen_null() < 0 ||
-	    drop_capabilities() < 0 || enter_workdir(workdir) < 0) {
+	    drop_capabilities() < 0 ||
+	    enter_workdir(workdir, (uid_t)atol(argv[1]), (gid_t)atol(argv[2])) < 0) {
 		fprintf(stderr,
 			"ssi-run: error: cannot enter the image's working directory: %s; use --workdir\n",
 			strerror(errno));
 		_exit(125);
 	}
 	unsetenv(IMAGE_WORKDIR_ENV);
+	set_host_variable();
 	exec_as_user(argv);
 }
 
@@ -270,6 +282,8 @@ int main(int argc, char **argv)
 	}
 	if (!joins && strcmp(argv[0], IMAGE_LAUNCHER) == 0)
 		launch(argv);
+	if (!joins && getpid() == 1)
+		exec_command(argv);
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);

@@ -46,6 +46,8 @@ fails_with 125 "no options may follow" run --image $IMAGES:busybox --data /srv:/
 fails_with 125 "create it" run --image $IMAGES:busybox --data /absent:/data
 fails_with 125 "requires --image" run --data /srv:/data true
 fails_with 125 "appear on the VIP" run --image $IMAGES:busybox -p 80:80
+fails_with 125 "unknown option -it; .*netctl enter" run --image $IMAGES:busybox -it
+fails_with 125 "uses the node's network" run --network=host --image $IMAGES:busybox
 fails_with 127 "as a separate argument" run --image $IMAGES:busybox --entrypoint 'sh -c' true
 printf '#!/bin/sh\r\n' | install /dev/stdin "$SHARE/crlf"
 fails_with 127 "must not end in CRLF" run --image $IMAGES:busybox --mount /share/crlf:/crlf /crlf

@@ -55,7 +55,7 @@ assert_fails 125 run users --user canary true
 assert_eq "$(run users cat /etc/hosts)" "$(on n1 cat /etc/hosts)"
 on n1 mkdir /srv/volume
 assert_fails 125 run users --data /srv/volume:/data/below true
-assert_fails 125 run users --workdir /proc/2/root/srv/canary true
+assert_fails 125 run users --init --workdir /proc/2/root/srv/canary true
 run users --data /srv/volume:/mnt ln -s /srv/canary /mnt/below
 assert_fails 125 run users --mount /srv/volume/below:/mnt true
 assert_fails 125 run users --mount /srv:/mnt --data /srv/volume:/volume true
@@ -68,9 +68,11 @@ untouched
 step "the program cannot use devices, gain privileges or leave its root"
 for attempt in 'head -c 1 /zero' 'mknod /node c 1 5' 'chroot / true' 'mount -t tmpfs none /tmp' 'ls /proc/1/root/srv/canary' \
 	'ls /proc/2/root/srv/canary' 'ls /../../../srv/canary' 'test -w /proc/sys/kernel/hostname && touch /proc/sys/kernel/hostname'; do
-	assert_eq "$(run users sh -c "$attempt && echo succeeded || echo denied" 2>/dev/null)" denied "$attempt"
+	for option in --init --pull=missing; do
+		assert_eq "$(run users $option sh -c "$attempt && echo succeeded || echo denied" 2>/dev/null)" denied "$attempt"
+	done
 done
-assert_match "$(run busybox /proc/self/exe - - - sh -c 'chmod "$(stat -Lc %a /proc/$PPID/exe)" /proc/$PPID/exe' 2>&1 || :)" "Read-only"
+assert_match "$(run busybox --init /proc/self/exe - - - sh -c 'chmod "$(stat -Lc %a /proc/$PPID/exe)" /proc/$PPID/exe' 2>&1 || :)" "Read-only"
 root_begin "$SHARE/root" /usr/bin/id /usr/bin/socat
 chmod 4755 "$SHARE/root/usr/bin/id"
 root_pack "$SHARE/root" "$SHARE/layout:tools"

@@ -5,15 +5,20 @@
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 
 #define OPEN_TRIES 64 /* the kernel gives up on ".." whenever anything is renamed or mounted meanwhile */
+#define LINKS_MAX  16
 
 struct image_root image_root;
+const char *const image_devices[] = {"null", "zero", "full",   "random", "urandom", "tty",
+				     "pts",  "shm",  "notify", "netssi", NULL};
 
 /* Returns the rest of `path` after the directory `dir`, or NULL. */
 static const char *below(const char *path, const char *dir)
@@ -38,9 +43,19 @@ const struct image_mount *image_mount_of(const char *inner)
 	return NULL;
 }
 
+static bool is_device(const char *inner)
+{
+	const char *rest = below(inner, "/dev");
+
+	for (const char *const *name = image_devices; rest && *rest && *name; name++)
+		if (below(rest + 1, *name))
+			return true;
+	return rest && image_root.layout == IMAGE_LAYOUT_BASIC;
+}
+
 static bool is_virtual(const char *inner)
 {
-	return below(inner, "/dev") || below(inner, "/proc") || below(inner, "/sys");
+	return is_device(inner) || below(inner, "/proc") || below(inner, "/sys");
 }
 
 bool image_in_overlay(const char *path)
@@ -95,9 +110,56 @@ int image_open_direct(int root, const char *path, int flags)
 	return open_in(root, path, flags, RESOLVE_NO_SYMLINKS);
 }
 
+/* A program that could write to one of these directories would control the node anyway. */
+static bool is_system_link(const char *link, const char *dir)
+{
+	static const char *const dirs[] = {"/", "/etc", "/etc/alternatives", "/etc/ssl/certs", "/var"};
+	char real[PATH_MAX];
+	struct stat st;
+
+	if (lstat(link, &st) < 0 || st.st_uid || !realpath(dir, real))
+		return false;
+	for (size_t i = 0; i < sizeof(dirs) / sizeof(*dirs); i++)
+		if (!strcmp(real, dirs[i]))
+			return true;
+	return below(real, "/usr/share") || below(real, "/usr/lib") || below(real, "/usr/bin");
+}
+
+/* Replaces the first symlink in `path` with its target. Returns false if it must not be followed. */
+static bool follow_first_link(int top, char path[PATH_MAX])
+{
+	char link[PATH_MAX], dir[PATH_MAX], target[PATH_MAX] = "", result[PATH_MAX];
+	size_t start, end = 0;
+
+	for (int err = 0; err != -ELOOP;) {
+		_close_ int fd = -1;
+
+		if (!path[end])
+			return false;
+		start = end + strspn(path + end, "/");
+		end = start + strcspn(path + start, "/");
+		snprintf(link, sizeof(link), "%.*s", (int)end, path);
+		err = fd = image_open_direct(top, link, O_PATH);
+	}
+	snprintf(dir, sizeof(dir), "%.*s", (int)start, path);
+	if (!is_system_link(link, dir) || readlink(link, target, sizeof(target) - 1) < 0 ||
+	    snprintf(result, sizeof(result), "%s%s%s", *target == '/' ? "" : dir, target, path + end) >=
+		    PATH_MAX)
+		return false;
+	strcpy(path, result);
+	return true;
+}
+
 int image_open_source(const char *path)
 {
 	_close_ int top = open("/", O_PATH | O_CLOEXEC);
+	char followed[PATH_MAX];
+	int fd, links = 0;
 
-	return image_open_direct(top, path, O_PATH);
+	if (snprintf(followed, sizeof(followed), "%s", path) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	do
+		fd = image_open_direct(top, followed, O_PATH);
+	while (fd == -ELOOP && links++ < LINKS_MAX && follow_first_link(top, followed));
+	return fd;
 }

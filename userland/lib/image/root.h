@@ -15,6 +15,7 @@
 #include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/types.h>
 
 #define IMAGE_ROOT "/run/netssi/root" /* short, because it precedes the names of UNIX sockets */
 
@@ -24,12 +25,28 @@ struct image_mount {
 	enum { IMAGE_VOLUME, IMAGE_BIND, IMAGE_BIND_READ_ONLY, IMAGE_NODE_FILE } kind;
 };
 
+/* An application keeps the layout of the release that started it. */
+enum image_layout {
+	IMAGE_LAYOUT_BASIC, /* release 0.2: /dev and the node's files in /etc are read-only mounts */
+	/* /dev and /etc are in the layer, mounts are recursive, and /sys/fs/cgroup is the application's cgroup. */
+	IMAGE_LAYOUT_RUNTIME,
+};
+
 struct image_root {
 	const char *file;	    /* the EROFS file; NULL if the application has no image */
 	const char *layer;	    /* the overlay's upper directory; see layers.h */
 	struct image_mount *mounts; /* parents before their children */
 	size_t n_mounts;
+	enum image_layout layout;
+	bool nested;	   /* the program is PID 1 of a nested PID namespace */
+	bool has_hostname; /* the application has a host name of its own */
+	uid_t uid;	   /* of the program */
+	gid_t gid;
+	const char *passwd_entry, *group_entry; /* lines that the image lacks for these IDs, or "" */
 };
+
+/* The names in /dev that are mount points, with a NULL at the end. */
+extern const char *const image_devices[];
 
 /* The root of the application that this process supervises. */
 extern struct image_root image_root;
@@ -38,7 +55,7 @@ extern struct image_root image_root;
 const char *image_inner(const char *path);
 /* Returns the mount that contains the program's path `inner`, or NULL. */
 const struct image_mount *image_mount_of(const char *inner);
-/* Returns true if `path` is in the overlay, and not in /dev, /proc, /sys or a mount. */
+/* Returns true if `path` is in the overlay, and not a device or in /proc, /sys or a mount. */
 bool image_in_overlay(const char *path);
 /* Returns true if `path` is in the overlay or in a volume, both of which migrate. */
 bool image_migrates(const char *path);
@@ -53,8 +70,8 @@ int image_open(int root, const char *path, int flags);
 /* Like image_open(), but fails with -ELOOP at any symlink. */
 int image_open_direct(int root, const char *path, int flags);
 /*
- * Opens the node's path of a --mount with O_PATH. No symlink is followed, because the program of this or
- * another image may have created it as root in a volume.
+ * Opens the node's path of a --mount with O_PATH. Only the symlinks of the system, such as /etc/localtime,
+ * are followed, because the program of this or another image may have created others as root in a volume.
  */
 int image_open_source(const char *path);
 

@@ -7,7 +7,11 @@
 #define SSI_MANIFEST_H
 
 #define CKPT_MANIFEST "manifest.json"
-#define CKPT_FORMAT   4	  /* manifest field "netssi"; 2 added pre-copy, 3 the fast path, 4 container images */
-#define CKPT_KEEP_S   600 /* maximum age of saved connections; also limits how far their clocks advance */
+/*
+ * The manifest field "netssi". Format 2 added pre-copy, 3 the fast path, 4 container images, and 5 host names
+ * and images whose program is PID 1.
+ */
+#define CKPT_FORMAT 5
+#define CKPT_KEEP_S 600 /* maximum age of saved connections; also limits how far their clocks advance */
 
 #endif

@@ -23,6 +23,7 @@
  *   cmd, cwd   command line (an array) and working directory
  *   origin     node on which ssi-run started the application
  *   home       home node
+ *   hostname   only with --hostname: the application's host name
  *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
  *              "local-tcp-spin", "calls-all", "by-client" and "follows"
  *   weight     value of --weight, or of the last `weight` request

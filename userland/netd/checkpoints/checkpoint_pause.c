@@ -61,8 +61,8 @@ static bool dump(void *arg)
  */
 static json_t *build_description(struct supervisor *k)
 {
-	static const char *const fields[] = {"name", "cmd",   "cwd",	"uid",	 "gid",
-					     "data", "since", "health", "rules", "image"};
+	static const char *const fields[] = {"name",  "cmd",	"cwd",	 "uid",	  "gid",     "data",
+					     "since", "health", "rules", "image", "hostname"};
 	json_t *hello = supervisor_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
 	size_t i;
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/image/root.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
@@ -75,10 +76,11 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	struct prepare_check *check = arg;
 
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so* sb}", "refusals", refusals, "notes", notes,
-				   "conns", move_conns_reads(check->netd), "groups", check->groups, "streams",
-				   check->streams, "program", program, "online", move_placement_online(),
-				   "speed", move_estimate_speed(check->netd), "images", true));
+			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb}", "refusals", refusals, "notes",
+				   notes, "conns", move_conns_reads(check->netd), "groups", check->groups,
+				   "streams", check->streams, "program", program, "online",
+				   move_placement_online(), "speed", move_estimate_speed(check->netd),
+				   "images", true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true));
 	free(check);
 }
 

@@ -11,12 +11,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/exit_cause.h"
 #include "userland/run/app/local_tcp.h"
+#include "userland/run/app/pid_one.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/base/systemd.h"
 #include "userland/run/app/migration_events.h"
@@ -122,6 +124,22 @@ static void set_instructions(const struct run_opts *o)
 }
 
 /*
+ * Only a member of a PID namespace can mount its /proc. Until it has one, CRIU mounts its own in the
+ * working directory for a dump.
+ */
+static int prepare_nested(const struct run_opts *o)
+{
+	char error[CKPT_ERROR_MAX];
+
+	if (o->data_node[0])
+		return chdir("/run");
+	if (root_mount_proc(0, false, error) == 0)
+		return 0;
+	dprintf(2, "ssi-run: error: %s\n", error);
+	return -1;
+}
+
+/*
  * Entry point of the application's first process; `fds` are its stdio. A non-empty `blob` means that there
  * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
  * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too.
@@ -132,7 +150,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	char **argv = app_init_argv(o, o->cmd);
 	int null;
 
-	if (getpid() != ROOT_PID || n_fds != 3 || !argv)
+	if (getpid() != (run.space.nested ? 1 : ROOT_PID) || n_fds < 3 || !argv)
 		return RUN_EXIT;
 	setsid();
 	prctl(PR_SET_PDEATHSIG, 0);
@@ -143,6 +161,8 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 			return RUN_EXIT;
 	if (*blob && (null = open("/dev/null", O_RDONLY)) >= 0)
 		dup2(null, 0);
+	if (run.space.nested && prepare_nested(o) < 0)
+		return RUN_EXIT;
 	close_range(3, ~0U, 0);
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
@@ -186,17 +206,57 @@ int app_prepare(void)
 	err = app_image_claim() ?: notice_open();
 	if (err < 0)
 		return err;
+	run.space.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
+	run.space.nested = run.opts.image && image_root.nested;
+	run.space.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
 	run.space.ended = app_child_ended;
 	run.space.lost = app_lost;
 	return space_open(&run.space, run.opts.name, !run.opts.ipc_host);
+}
+
+void app_set_pids(const pid_t *pids)
+{
+	run.pid = space_host_pid(pids, run.space.nested ? 1 : ROOT_PID);
+	run.main_pid = run.space.nested ? run.pid : space_host_pid(pids, MAIN_PID);
+	if (run.space.nested && run.pid)
+		space_set_first(&run.space, run.pid);
 }
 
 void app_find_pids(void)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 
-	run.pid = space_host_pid(pids, ROOT_PID);
-	run.main_pid = space_host_pid(pids, MAIN_PID);
+	app_set_pids(pids);
+}
+
+int app_pipes(int child[3])
+{
+	int err = relay_pipes(run.opts.uid, run.opts.gid, child);
+
+	for (int i = 0; i < 3 && !err; i++)
+		app_image_open_pipe(child[i]);
+	return err;
+}
+
+/*
+ * Returns the PID or -errno. A nested process closes its fourth fd once it has mounted /proc, which commands
+ * in the image need.
+ */
+static pid_t start_first(const int stdio[3])
+{
+	_close_ int mounted = -1;
+	int ends[2];
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	mounted = ends[0];
+	pid = space_run(&run.space, root_main, relay_no_input() ? "null" : NULL,
+			(int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4, 0);
+	close(ends[1]);
+	if (run.space.nested)
+		TEMP_FAILURE_RETRY(read(mounted, &(char){0}, 1));
+	return pid;
 }
 
 int app_start(void)
@@ -206,20 +266,21 @@ int app_start(void)
 	if (err == 0 && !run.opts.data_node[0])
 		err = app_image_mount();
 	if (err == 0)
-		err = relay_pipes(run.opts.uid, run.opts.gid, child);
+		err = app_pipes(child);
 	if (err == 0)
 		relay_join_outputs(child);
-	if (err == 0 && run.opts.follows)
+	if (err == 0 && run.opts.follows && !run.opts.image) /* the user's own pipes must keep their mode */
 		relay_direct(run.opts.uid, child);
 	relay_begin();
 	local_tcp_begin();
 	if (err == 0)
-		err = space_run(&run.space, root_main, relay_no_input() ? "null" : NULL, child, 3, 0);
+		err = start_first(child);
 	for (int i = 0; i < 3; i++)
 		if (child[i] >= 0)
 			close(child[i]);
 	if (err < 0)
 		return err;
+	run.space.first = err;
 	app_find_pids();
 	run.state = RUN_RUNNING;
 	health_begin();
@@ -249,10 +310,23 @@ void app_arrived(const char *dir, json_t *health, bool from_checkpoint)
 	health_import(health, from_checkpoint);
 }
 
+static int replaced_signal; /* the signal for which PID 1 was killed, or 0 */
+
+/* Signals CMD or its process group. Returns 0 or -errno. */
+static int signal_program(int sig, bool group)
+{
+	pid_t pid = run.space.nested ? run.space.first : MAIN_PID;
+	int instead = run.space.nested ? pid_one_replacement(run.main_pid, sig) : 0;
+
+	if (instead == SIGKILL && !replaced_signal)
+		replaced_signal = sig;
+	return space_kill(&run.space, group ? -pid : pid, instead ?: sig);
+}
+
 static void on_kill_timeout(struct timer *t)
 {
 	if (run.state == RUN_RUNNING)
-		space_kill(&run.space, MAIN_PID, SIGKILL);
+		signal_program(SIGKILL, false);
 	else if (run.state == RUN_PAUSED || run.state == RUN_FROZEN)
 		loop_timer(t, TERM_MS);
 }
@@ -261,7 +335,7 @@ void app_terminate(void)
 {
 	static struct timer killer = {.fn = on_kill_timeout};
 
-	space_kill(&run.space, MAIN_PID, app_image_signal(SIGTERM));
+	signal_program(app_image_signal(SIGTERM), false);
 	loop_timer(&killer, TERM_MS);
 }
 
@@ -359,8 +433,8 @@ void app_signal(int sig)
 		relay_send_signal(sig);
 		return;
 	}
-	if (!from_terminal(sig) || space_kill(&run.space, -MAIN_PID, sig) < 0)
-		space_kill(&run.space, MAIN_PID, app_image_signal(sig));
+	if (!from_terminal(sig) || signal_program(sig, true) < 0)
+		signal_program(app_image_signal(sig), false);
 }
 
 static void exit_like_app(void)
@@ -472,11 +546,12 @@ static int adjust_exit_status(int status)
 void app_child_ended(struct space *s, pid_t pid, int status)
 {
 	(void)s;
-	if (health_child_ended(pid, status))
+	if (health_child_ended(pid, status) || pid != run.space.first)
 		return;
-	if (pid == ROOT_PID && run.state == RUN_RESTORED)
+	if (status == SIGKILL && replaced_signal)
+		status = replaced_signal;
+	if (run.state == RUN_RESTORED)
 		run.migration->ended_early(status);
-	else if (pid == ROOT_PID &&
-		 (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN))
+	else if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN)
 		app_ended(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
 }

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -79,6 +80,29 @@ static bool mount_contains_volume(const struct run_opts *o)
 	return false;
 }
 
+/* The options of ssi-run take precedence over the image's settings. */
+static int take_healthcheck(struct run_opts *o)
+{
+	json_t *check = json_object_get(o->image, "health");
+	struct health_spec *h = &o->health, of_image = {0};
+
+	if (!o->image_options.health)
+		return 0;
+	if (check && !h->what) {
+		health_from_json(&of_image, check);
+		if (!of_image.what) {
+			run_say("error: the image's HEALTHCHECK is too long; use --health");
+			return -EINVAL;
+		}
+		h->what = of_image.what;
+		h->interval_ms = h->interval_ms ?: of_image.interval_ms;
+		h->timeout_ms = h->timeout_ms ?: of_image.timeout_ms;
+		h->failures = h->failures ?: of_image.failures;
+	}
+	health_defaults(h);
+	return 0;
+}
+
 int app_image_begin(void)
 {
 	struct run_opts *o = &run.opts;
@@ -89,9 +113,10 @@ int app_image_begin(void)
 	o->image = json_loads(start_record_image(), 0, NULL);
 	if (image_provide(o->image) < 0)
 		return -ENOENT;
-	if (mount_contains_volume(o))
+	if (mount_contains_volume(o) || take_healthcheck(o) < 0)
 		return -EINVAL;
 	set_volume_sources(o);
+	json_object_set_new(o->image, "layout", json_integer(IMAGE_LAYOUT_RUNTIME));
 	image_scratch_name(&scratch);
 	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0 || opts_append_data(o, layer) < 0)
 		return -ENOMEM;
@@ -131,6 +156,9 @@ int app_image_claim(void)
 		app_image_release();
 		return err;
 	}
+	image_root.has_hostname = *run.opts.hostname;
+	image_root.uid = run.opts.uid;
+	image_root.gid = run.opts.gid;
 	file = open(image_root.file, O_RDONLY | O_CLOEXEC);
 	return 0;
 }
@@ -138,15 +166,26 @@ int app_image_claim(void)
 /* The helper stays out of the PID namespace, where it would take the PID that the program must get. */
 static int mount_in_child(int report)
 {
-	char path[64], error[CKPT_ERROR_MAX] = "cannot enter the application's mount namespace";
-	_close_ int ns = -1;
+	char error[CKPT_ERROR_MAX] = "cannot enter the application's namespaces";
+	const pid_t waiting = run.space.nested ? run.space.first : 0; /* see remote_start.c */
+	_close_ int init = pidfd_open(run.space.init, 0);
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", run.space.init);
-	ns = open(path, O_RDONLY | O_CLOEXEC);
-	if (setns(ns, CLONE_NEWNS) == 0 && root_prepare(error) == 0 && root_mount(error) == 0)
+	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 && root_prepare(error) == 0 &&
+	    root_mount(error) == 0 && (!waiting || root_mount_proc(waiting, false, error) == 0))
 		return 0;
 	write(report, error, strlen(error));
 	return 1;
+}
+
+/* Access control lists may grant what the mode denies, so this is only a warning. */
+static void warn_if_read_only(const struct run_opts *o, const char *dir)
+{
+	struct stat st;
+
+	if (!o->uid || stat(dir, &st) < 0 || st.st_uid == o->uid || st.st_mode & (S_IWGRP | S_IWOTH))
+		return;
+	run_say("warning: the image's user cannot write to %s; run: chown -R %u:%u %s", dir, o->uid, o->gid,
+		dir);
 }
 
 int app_image_mount(void)
@@ -174,6 +213,8 @@ int app_image_mount(void)
 		json_decref(shown);
 	}
 	close(report[0]);
+	for (int i = 0; !status && i < opts_n_volumes(&run.opts); i++)
+		warn_if_read_only(&run.opts, run.opts.data[i]);
 	return status ? -ECANCELED : 0;
 }
 
@@ -207,6 +248,12 @@ void app_image_release(void)
 	}
 	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 		;
+}
+
+void app_image_open_pipe(int pipe)
+{
+	if (run.opts.image)
+		fchmod(pipe, 0666);
 }
 
 int app_image_signal(int sig)

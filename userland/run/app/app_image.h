@@ -25,6 +25,8 @@ int app_image_claim(void);
 int app_image_mount(void);
 void app_image_release(void);
 
+/* Lets all of the image's users reopen a stdio pipe, as they do through /dev/stdout. */
+void app_image_open_pipe(int pipe);
 /* Returns the signal that the program expects instead of `sig`. */
 int app_image_signal(int sig);
 /* Returns the working directory within the root, or NULL if there is no image. */

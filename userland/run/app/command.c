@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/notice.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
@@ -50,6 +52,8 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 {
 	char **argv = app_init_argv(o, cmd);
 
+	if (!o->calls_all)
+		calls_hide();
 	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
 	    setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
 		image_launch(app_libexec("ssi-init"), argv);
@@ -70,6 +74,17 @@ int command_exec(const struct run_opts *o, char *const *cmd, const char *term)
 	return o->image ? exec_in_image(o, cmd) : exec_on_node(o, cmd);
 }
 
+/* /proc shows the PIDs of the outer namespace, which kill() does not know in a nested one. */
+static void kill_listed(pid_t pid)
+{
+	_close_ int process = -1;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d", pid);
+	process = open(path, O_RDONLY | O_CLOEXEC);
+	pidfd_send_signal(process, SIGKILL, NULL, 0);
+}
+
 /* The children of each killed process become children of this subreaper, and are killed in the next pass. */
 void command_kill_all(void)
 {
@@ -80,7 +95,7 @@ void command_kill_all(void)
 		if (!children)
 			return;
 		while (fscanf(children, "%d", &pid) == 1)
-			kill(pid, SIGKILL);
+			kill_listed(pid);
 		fclose(children);
 	} while (wait(NULL) > 0);
 }

@@ -300,7 +300,8 @@ static pid_t spawn_probe(void)
 
 	if (record < 0 || pipe2(out, O_CLOEXEC) < 0)
 		return -1;
-	pid = space_run(&run.space, probe_main, NULL, (int[]){out[1], record}, 2, SPACE_APART);
+	pid = space_run(&run.space, probe_main, NULL, (int[]){out[1], record}, 2,
+			SPACE_APART | (is_command() ? SPACE_BESIDE : 0));
 	close(out[1]);
 	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
 	health.output = (struct watch){.fd = out[0], .events = POLLIN, .fn = on_output};

@@ -209,6 +209,18 @@ static int probe_port(const struct run_opts *o, enum health_kind kind, int port,
 
 /* ---- Command probes ---- */
 
+/* An image need not have a shell, so its check may also be a JSON array of words, as with podman. */
+static int exec_check(const struct run_opts *o)
+{
+	json_t *words = o->image ? json_loads(o->health.what, 0, NULL) : NULL;
+	size_t n = json_array_size(words);
+	char **argv = n ? calloc(n + 1, sizeof(*argv)) : (char *[]){"/bin/sh", "-c", o->health.what, NULL};
+
+	for (size_t i = 0; argv && i < n; i++)
+		argv[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");
+	return argv ? command_exec(o, argv, NULL) : 1;
+}
+
 /*
  * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that
  * was left behind, even in another session, would become part of the application.
@@ -226,7 +238,7 @@ static int probe_command(const struct run_opts *o)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	command = fork();
 	if (command == 0)
-		_exit(command_exec(o, (char *[]){"/bin/sh", "-c", (char *)o->health.what, NULL}, NULL));
+		_exit(exec_check(o));
 	if (command < 0) {
 		perror("cannot start the health command");
 		return 1;

@@ -25,6 +25,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/util/version.h"
+#include "userland/run/image/podman_options.h"
 
 #define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_DEFAULT 100
@@ -41,6 +42,7 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "  --data DIR      migrate DIR with the application; can be repeated\n"
 			    "  --home NAME     use the localhost of node NAME, or share one with all\n"
 			    "                  applications that have the same --home (default: this node)\n"
+			    "  --hostname NAME use this host name on every node (default: the node's)\n"
 			    "  --source vip|node\n"
 			    "                  source address of outgoing connections (default: vip)\n"
 			    "  --ipc own|host  use private (default) or the node's shared memory,\n"
@@ -62,6 +64,8 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "  --entrypoint CMD  replace the image's entrypoint and command\n"
 			    "  --user USER[:GROUP]  replace the image's user\n"
 			    "  --workdir DIR   replace the image's working directory\n"
+			    "  --init          run the program below an init process instead of as PID 1\n"
+			    "  --health-from-image  use the image's HEALTHCHECK unless --health is given\n"
 			    "  --pull missing|always|never\n"
 			    "                  when to ask the registry for the image (default: missing)\n"
 			    "\n"
@@ -115,6 +119,7 @@ static const struct option options[] = {
 	{"help", no_argument, NULL, 'h'},
 	{"version", no_argument, NULL, 'v'},
 	{"home", required_argument, NULL, 'H'},
+	{"hostname", required_argument, NULL, 'U'},
 	{"local-tcp", required_argument, NULL, 'l'}, /* long options only */
 	{"health", required_argument, NULL, 'q'},
 	{"health-interval", required_argument, NULL, 'I'},
@@ -140,6 +145,8 @@ static const struct option options[] = {
 	{"entrypoint", required_argument, NULL, 'O'},
 	{"workdir", required_argument, NULL, 'O'},
 	{"pull", required_argument, NULL, 'O'},
+	{"init", no_argument, NULL, 'O'},
+	{"health-from-image", no_argument, NULL, 'O'},
 	{0},
 };
 
@@ -436,25 +443,22 @@ static int bad_option(const char *fmt, const char *what)
 	return -1;
 }
 
-/* People who know `podman run` try its options. */
 static int unknown_option(const char *arg)
 {
-	static const char *const hints[][3] = {
-		{"-v", "--volume",
-		 "use --data DIR:PLACE for a directory that migrates, or --mount DIR:PLACE for one that each "
-		 "node has"},
-		{"-p", "--publish", "omit it, because the program's ports appear on the VIP"},
-		{"-d", "--detached", "use --detach"},
-		{"-e", "--environment", "use --env"},
-		{"--rm", "--rm", "omit it, because the writable layer is always deleted"},
-	};
-	const char *remedy = "see ssi-run --help";
-
-	for (size_t i = 0; i < sizeof(hints) / sizeof(*hints); i++)
-		if (!strcmp(arg, hints[i][0]) || !strncmp(arg, hints[i][1], strlen(hints[i][1])))
-			remedy = hints[i][2];
-	log_err("unknown option %s; %s", arg, remedy);
+	log_err("unknown option %s; %s", arg, podman_option_remedy(arg) ?: "see ssi-run --help");
 	return -1;
+}
+
+static int set_hostname(struct run_opts *o, const char *name)
+{
+	const char *why;
+
+	if (!opts_name_ok(name, &why)) {
+		log_err("--hostname %s: %s", name, why);
+		return -1;
+	}
+	strcpy(o->hostname, name);
+	return 1;
 }
 
 const char *local_tcp_word(enum local_tcp way)
@@ -635,6 +639,8 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 		return 1;
 	case 'H':
 		return set_localhost(o, optarg);
+	case 'U':
+		return set_hostname(o, optarg);
 	case 'l':
 		return set_local_tcp(o, optarg);
 	case 'q':
@@ -694,7 +700,7 @@ static const char *placement_conflict(const struct run_opts *o)
 {
 	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
 		return "--cpus and --memory require --job";
-	if (o->job && (o->standby || o->share || o->health.what || o->n_data))
+	if (o->job && (o->standby || o->share || o->health.what || o->image_options.health || o->n_data))
 		return "--job cannot be combined with --standby, --share, --health or --data, which are for "
 		       "services";
 	if (!o->again && (is_empty_rule(o, "nodes") || is_empty_rule(o, "apart")))
@@ -763,7 +769,7 @@ static int check_command(struct run_opts *o, char image_name[OPTS_NAME_MAX + 1])
 /* Returns like one_option(). */
 static int read_options(struct run_opts *o, int argc, char **argv, const char **name)
 {
-	int c, at, r = 1;
+	int c, at, r = 1, word = 1; /* optind does not advance within a word such as -it */
 
 	o->weight = -1;
 	o->rules = json_object();
@@ -776,7 +782,8 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 		else if (strchr("NrjCM", c))
 			r = placement_option(o, &options[at]);
 		else
-			r = one_option(o, c, name, argv[optind - 1]);
+			r = one_option(o, c, name, argv[word]);
+		word = optind;
 		o->n_options = optind - 1;
 	}
 	if (o->job && !json_object_get(o->rules, "cpus"))
@@ -794,7 +801,8 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 		return r == 0 ? OPTS_DONE : OPTS_ERROR;
 	if (o->supervisor)
 		return OPTS_RUN;
-	health_defaults(&o->health);
+	if (!o->image_options.health) /* otherwise the image has the defaults */
+		health_defaults(&o->health);
 	o->cmd = argv + optind;
 	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
@@ -883,6 +891,8 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));
 	o->image = json_incref(json_object_get(desc, "image"));
+	snprintf(o->hostname, sizeof(o->hostname), "%s",
+		 json_string_value(json_object_get(desc, "hostname")) ?: "");
 	o->by_client = has_flag(flags, "by-client");
 	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);

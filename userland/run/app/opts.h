@@ -30,6 +30,7 @@ struct run_opts {
 	char *home, *shell;
 	char localhost[OPTS_NAME_MAX + 1];   /* --home; "" for the node where it first starts */
 	char former_home[OPTS_NAME_MAX + 1]; /* --again=HOME: the home node before the restart */
+	char hostname[HOST_NAME_MAX + 1];    /* --hostname; "" for that of the current node */
 	bool share;			     /* --share: load-balanced ports; the name becomes NAME@NODE */
 	bool by_client;			     /* --affinity client */
 	int weight;			     /* --weight, or the value that `netctl weight` set later */

@@ -104,6 +104,7 @@ static struct words build_argv(const struct run_opts *o)
 	add_pair(&w, "--source", o->source_node ? "node" : "vip");
 	add_pair(&w, "--calls", o->calls_all ? "all" : "movable");
 	add_pair(&w, "--home", o->follows ? run.home : o->localhost);
+	add_pair(&w, "--hostname", o->hostname);
 	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
 	if (o->standby)
 		add(&w, "--standby");

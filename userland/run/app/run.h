@@ -29,7 +29,7 @@ enum run_state {
 	RUN_KILLED, /* killed while frozen for a migration; netd knows whether it runs elsewhere */
 };
 
-#define ROOT_PID SPACE_FIRST /* PIDs in the application's namespace */
+#define ROOT_PID SPACE_FIRST /* PIDs of ssi-init and CMD, unless run.space.nested */
 #define MAIN_PID 3
 
 /* Calls from this layer into migrate/, which is above it. */
@@ -52,7 +52,7 @@ struct run {
 	struct run_opts opts;
 	enum run_state state;
 	struct space space;
-	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD */
+	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; both are CMD's if it is nested */
 	char origin[64];     /* node on which ssi-run started the application */
 	char home[64];	     /* home node; "" if not yet known or started by an older release */
 	char here[64];	     /* name of this node; "" if not yet known */
@@ -110,6 +110,8 @@ void app_signals_hold(void);
 void app_signals_release(void);
 bool app_signals_held(void);
 void app_find_pids(void);
+void app_set_pids(const pid_t *pids); /* the same, with the result of space_pids() */
+int app_pipes(int child[3]);	      /* creates the application's stdio; returns 0 or -errno */
 void app_ended(int status);
 void app_killed_here(void); /* in RUN_KILLED: confirms that the application is dead */
 void app_lost(struct space *s);

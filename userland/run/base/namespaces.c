@@ -8,12 +8,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/nsfs.h>
 #include <linux/sched.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/pidfd.h>
 #include <sys/prctl.h>
@@ -27,7 +30,10 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/files/created.h"
 #include "ckpt/proc/fds.h"
+#include "ckpt/proc/namespaces.h"
 #include "ckpt/processes.h"
+#include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
@@ -36,8 +42,8 @@
 #define HIGH_PIDS 1024 /* worker PIDs start this far below pid_max */
 
 struct request {
-	enum { REQUEST_RUN, REQUEST_KILL } op;
-	pid_t pid;
+	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL } op;
+	pid_t pid; /* the process to signal, or the current value of space.first */
 	int sig;
 	int flags;
 	space_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */
@@ -50,6 +56,8 @@ struct ended {
 };
 
 /* ---- Code that runs in PID 1 ---- */
+
+static struct space *self; /* the copy that PID 1 and its children have */
 
 static long high_pid_base(void)
 {
@@ -82,13 +90,51 @@ static ssize_t receive(int fd, struct request *r, int *fds, int *n)
 	return got;
 }
 
+/* The cgroup namespace has its root at the cgroup that PID 1 is in by now. */
+static int init_set_up(void)
+{
+	const char *name = self->hostname;
+
+	if (name && (unshare(CLONE_NEWUTS) < 0 || sethostname(name, strlen(name)) < 0))
+		return -errno;
+	if (self->own_cgroups && unshare(CLONE_NEWCGROUP) < 0)
+		return -errno;
+	return (self->nested ? setenv(NESTED_PIDS_ENV, "1", 1) : unsetenv(NESTED_PIDS_ENV)) < 0 ? -errno : 0;
+}
+
+/* The worker is itself in the program's PID namespace, because it could not adopt orphans otherwise. */
+static pid_t fork_beside(pid_t high)
+{
+	pid_t pid = spaces_enter(self->first, "pid", CLONE_NEWPID) ?: ckpt_fork_at(high);
+
+	if (pid != 0) {
+		spaces_enter(1, "pid", CLONE_NEWPID);
+		return pid;
+	}
+	spaces_enter(self->first, "ipc", CLONE_NEWIPC);
+	spaces_enter(self->first, "time", CLONE_NEWTIME);
+	return 0;
+}
+
+/* Returns like fork(), but with -errno. */
+static pid_t fork_for(int flags)
+{
+	struct clone_args nested = {.flags = CLONE_NEWPID, .exit_signal = SIGCHLD};
+	pid_t pid;
+
+	if (flags & SPACE_APART)
+		return (flags & SPACE_BESIDE ? fork_beside : ckpt_fork_at)((pid_t)high_pid_base() + 1);
+	pid = self->nested ? (pid_t)syscall(SYS_clone3, &nested, sizeof(nested)) : fork();
+	return pid < 0 ? -errno : pid;
+}
+
 static pid_t init_run(const struct request *r, const int *fds, int n, const int *own)
 {
-	pid_t pid = r->flags & SPACE_APART ? ckpt_fork_at((pid_t)high_pid_base() + 1) : fork();
+	pid_t pid = fork_for(r->flags);
 	sigset_t none;
 
 	if (pid != 0)
-		return pid < 0 ? -errno : pid;
+		return pid;
 	for (int i = 0; i < 3; i++)
 		close(own[i]);
 	sigemptyset(&none);
@@ -156,7 +202,11 @@ static void init_request(int ctl, const int *own)
 
 	if (receive(ctl, &r, fds, &n) <= 0)
 		_exit(0); /* the supervisor has exited; this kills the whole namespace */
-	if (r.op == REQUEST_KILL)
+	if (r.op == REQUEST_RUN)
+		self->first = r.pid;
+	if (r.op == REQUEST_SET_UP)
+		answer = init_set_up();
+	else if (r.op == REQUEST_KILL)
 		answer = kill(r.pid, r.sig) < 0 ? -errno : 0;
 	else
 		answer = r.above ? init_run_below(&r, fds, n, own) : init_run(&r, fds, n, own);
@@ -273,6 +323,7 @@ static pid_t run_in(struct space *s, space_fn *above, space_fn *fn, const char *
 	if (len > SPACE_BLOB || n > SPACE_FDS)
 		return -EMSGSIZE;
 	r.op = REQUEST_RUN;
+	r.pid = s->first;
 	r.flags = flags;
 	r.fn = fn;
 	r.above = above;
@@ -299,6 +350,8 @@ int space_kill(struct space *s, pid_t pid, int sig)
 {
 	static struct request r;
 
+	if (!pid)
+		return -ESRCH;
 	if (s->init > 0 && cgroup_is_fenced(s->cgroup))
 		return kill_from_outside(s, pid, sig);
 	r.op = REQUEST_KILL;
@@ -312,6 +365,14 @@ void space_kill_workers(struct space *s, int sig)
 	for (int i = 0; i < SPACE_WORKERS; i++)
 		if (s->workers[i])
 			space_kill(s, -s->workers[i], sig);
+}
+
+static int set_up(struct space *s)
+{
+	static struct request r;
+
+	r.op = REQUEST_SET_UP;
+	return transact(s, &r, offsetof(struct request, blob) + 1, NULL, 0);
 }
 
 static void child_ended(struct watch *w, short revents)
@@ -343,6 +404,8 @@ int space_open(struct space *s, const char *name, bool own_shm)
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ctl) < 0 ||
 	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, events) < 0)
 		return -errno;
+	self = s;
+	s->first = s->nested ? 0 : SPACE_FIRST;
 	s->ctl = ctl[0];
 	s->events = (struct watch){.fd = events[0], .events = POLLIN, .fn = child_ended, .arg = s};
 	s->init = start_init(name, ctl[1], events[1], own_shm);
@@ -359,7 +422,7 @@ int space_open(struct space *s, const char *name, bool own_shm)
 	}
 	err = cgroup_scope(name, s->init, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
 	if (err == 0)
-		err = space_kill(s, 1, 0); /* check that PID 1 is alive */
+		err = set_up(s);
 	if (err < 0) {
 		log_err("cannot set up the application's namespaces and cgroup: %s", strerror(-err));
 		space_close(s);
@@ -454,7 +517,7 @@ static int children_of(struct pids *p, pid_t pid, const char *tid)
 /* Every process in the namespace descends from its PID 1, during a restore through CRIU. */
 static int walk_children(struct pids *p, pid_t init)
 {
-	size_t at = 0;
+	size_t at = p->n;
 	pid_t pid = init;
 
 	for (;;) {
@@ -495,6 +558,16 @@ static void scan_all(struct pids *p, pid_t init)
 		closedir(d);
 }
 
+/* Returns the ID in the status line `key` of a process, as PID 1 sees it. */
+static pid_t id_in_space(const struct space *s, pid_t pid, const char *key)
+{
+	int depth = 0;
+
+	while (procfs_status(s->init, "NSpid", depth + 1, 0))
+		depth++;
+	return (pid_t)procfs_status(pid, key, depth, 0);
+}
+
 /* Does the work of a frozen PID 1. The signal stays pending until the thaw, unless it is fatal. */
 static int kill_from_outside(const struct space *s, pid_t pid, int sig)
 {
@@ -504,12 +577,10 @@ static int kill_from_outside(const struct space *s, pid_t pid, int sig)
 	if (walk_children(&p, s->init) < 0)
 		scan_all(&p, s->init);
 	pids_add(&p, s->init);
-	for (size_t i = 0; i < p.n; i++) {
-		pid_t group = 0, session, inner = fds_inner_ids(p.list[i], &group, &session);
-
-		if ((pid < 0 ? -group : inner) == pid && kill(p.list[i], sig) == 0)
+	for (size_t i = 0; i < p.n; i++)
+		if (id_in_space(s, p.list[i], pid < 0 ? "NSpgid" : "NSpid") == abs(pid) &&
+		    kill(p.list[i], sig) == 0)
 			err = 0;
-	}
 	free(p.list);
 	return err;
 }
@@ -524,6 +595,18 @@ static bool belongs_to_worker(const struct space *s, pid_t inner, pid_t group, p
 	return false;
 }
 
+/* Replaces the list with the nested PID 1 and its descendants. No worker is among them. */
+static void keep_nested(struct pids *p)
+{
+	pid_t first = space_host_pid(p->list, 1);
+
+	p->n = 0;
+	if (!first)
+		return;
+	pids_add(p, first);
+	walk_children(p, first);
+}
+
 pid_t *space_pids(const struct space *s)
 {
 	struct pids p = {0};
@@ -531,16 +614,23 @@ pid_t *space_pids(const struct space *s)
 
 	if (s->init > 0 && walk_children(&p, s->init) < 0)
 		scan_all(&p, s->init);
+	if (s->nested)
+		keep_nested(&p);
 	for (size_t i = 0; i < p.n; i++) {
 		pid_t group, session, inner = fds_inner_ids(p.list[i], &group, &session);
 
-		if (inner > 0 && !belongs_to_worker(s, inner, group, session))
+		if (inner > 0 && (s->nested || !belongs_to_worker(s, inner, group, session)))
 			p.list[kept++] = p.list[i];
 	}
 	if (!p.list)
 		return calloc(1, sizeof(*p.list));
 	p.list[kept] = 0;
 	return p.list;
+}
+
+void space_set_first(struct space *s, pid_t pid)
+{
+	s->first = id_in_space(s, pid, "NSpid") ?: s->first;
 }
 
 pid_t space_host_pid(const pid_t *pids, pid_t pid)
@@ -550,9 +640,21 @@ pid_t space_host_pid(const pid_t *pids, pid_t pid)
 	return pids ? *pids : 0;
 }
 
+static ino_t parent_pid_ns_of(pid_t pid)
+{
+	_close_ int ns = -1, parent = -1;
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
+	ns = open(path, O_RDONLY | O_CLOEXEC);
+	parent = ioctl(ns, NS_GET_PARENT);
+	return fstat(parent, &st) < 0 ? 0 : st.st_ino;
+}
+
 bool space_holds(const struct space *s, pid_t pid)
 {
 	ino_t ns = s->init > 0 ? pid_ns_of(s->init) : 0;
 
-	return ns && pid != s->init && pid_ns_of(pid) == ns;
+	return ns && pid != s->init && (pid_ns_of(pid) == ns || parent_pid_ns_of(pid) == ns);
 }

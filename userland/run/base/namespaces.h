@@ -5,6 +5,9 @@
  * the host's IPC namespace, so CRIU, which runs as its descendant, sees the application's IPC namespace as
  * separate and dumps it.
  *
+ * The program of an image is PID 1 of a nested PID namespace (lib/kernel/nested_pids.h). A "namespace PID" below
+ * is always one of the outer namespace.
+ *
  * PID 1 is a fork of the supervisor without exec, so functions can be passed to it by address. When it
  * exits for any reason, the kernel kills all processes in the namespace.
  */
@@ -20,13 +23,19 @@
 #define SPACE_FDS     6
 #define SPACE_WORKERS 8
 #define SPACE_BLOB    (48 << 10)
-#define SPACE_FIRST   2 /* namespace PID of the application's first process */
+#define SPACE_FIRST   2 /* namespace PID of the application's first process, unless that is nested */
 
 /* Runs in a child of PID 1. The child owns `fds`. Returns the child's exit status. */
 typedef int space_fn(const char *blob, const int *fds, int n_fds);
 
 struct space {
-	pid_t init; /* host PID of PID 1; 0 if closed */
+	/* The caller sets these before space_open(). */
+	const char *hostname; /* NULL: the node's UTS namespace is used */
+	bool nested;	      /* the first process gets a nested PID namespace */
+	bool own_cgroups;     /* create a cgroup namespace */
+
+	pid_t first; /* namespace PID of the first process; if it is nested, 0 until space_set_first() */
+	pid_t init;  /* host PID of PID 1; 0 if closed */
 	int ctl;
 	struct watch events;
 	char cgroup[128]; /* relative to the cgroup2 mount */
@@ -49,6 +58,7 @@ struct space {
  */
 #define SPACE_APART   0x01
 #define SPACE_SESSION 0x02 /* the worker serves `netctl enter` */
+#define SPACE_BESIDE  0x04 /* the worker joins all namespaces of the application's first process */
 
 /* Returns 0, or -errno after printing an error. */
 int space_open(struct space *s, const char *name, bool own_shm);
@@ -75,7 +85,9 @@ bool space_holds(const struct space *s, pid_t pid);
  * CRIU. The caller frees the array.
  */
 pid_t *space_pids(const struct space *s);
-/* Returns the host PID in `pids` whose namespace PID is `pid`, or 0. */
+/* Sets s->first for a nested first process, given its host PID. */
+void space_set_first(struct space *s, pid_t pid);
+/* Returns the host PID in `pids` that the application sees as `pid`, or 0. */
 pid_t space_host_pid(const pid_t *pids, pid_t pid);
 
 #endif

@@ -14,6 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/image/healthcheck.h"
 #include "userland/run/image/import.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -63,7 +64,7 @@ static json_t *build_command(json_t *config, const char *entrypoint, char *const
 /* Later values win. As with podman, --env overrides --env-file wherever it stands. */
 static json_t *build_environment(json_t *config, const struct image_options *o, const char *home)
 {
-	json_t *env = json_pack("[s]", DEFAULT_PATH);
+	json_t *env = json_pack("[ss]", DEFAULT_PATH, "container=netssi");
 
 	json_array_append_new(env, json_sprintf("HOME=%s", home));
 	append_strings(env, json_object_get(config, "Env"));
@@ -176,7 +177,7 @@ static int add_given(json_t *mounts, int root, json_t *mount)
 	return 0;
 }
 
-/* The program shares the node's network, so it also uses the node's name resolution. */
+/* A node of release 0.2 needs these entries if it starts the application; see ckpt/root/provided.h. */
 static void add_node_files(json_t *mounts, int root)
 {
 	static const char *const files[] = {"/etc/hosts", "/etc/resolv.conf"};
@@ -226,6 +227,37 @@ static int set_mounts(json_t *description, int root, json_t *config, json_t *giv
 
 /* ---- the description ---- */
 
+/* As with podman, a number gets a name, because many programs fail without one. */
+static void name_user(json_t *description, const struct image_user *user)
+{
+	const char *home = text_of(description, "workdir");
+
+	if (user->unnamed_user)
+		json_object_set_new(description, "passwd",
+				    json_sprintf("%u:*:%u:%u:container user:%s:/bin/sh\n", user->uid,
+						 user->uid, user->gid, strpbrk(home, ":\n") ? "/" : home));
+	if (user->unnamed_group)
+		json_object_set_new(description, "group",
+				    json_sprintf("%u:x:%u:%u\n", user->unnamed_group, user->unnamed_group,
+						 user->uid));
+}
+
+/* The start continues, because the node may have an emulator, and some images state a wrong architecture. */
+static void warn_about_architecture(const char *reference, const char *architecture)
+{
+#if defined(__x86_64__)
+	static const char own[] = "amd64", compatible[] = "386";
+#elif defined(__aarch64__)
+	static const char own[] = "arm64", compatible[] = "arm";
+#else
+	const char *own = architecture, *compatible = own;
+#endif
+
+	if (*architecture && strcmp(architecture, own) != 0 && strcmp(architecture, compatible) != 0)
+		log_warn("%s is for the architecture %s, but this node is %s; use an image for %s", reference,
+			 shown(architecture), own, own);
+}
+
 static int apply_config(const struct image_options *o, int root, json_t *config, struct image_start *out)
 {
 	const char *workdir = o->workdir ?: text_of(config, "WorkingDir");
@@ -234,9 +266,16 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 		log_err("%s has no command; add one after the options", o->reference);
 		return -1;
 	}
-	out->env = build_environment(config, o, out->user.home);
 	json_object_set_new(out->description, "workdir",
 			    json_sprintf("%s%.4000s", *workdir == '/' ? "" : "/", workdir));
+	out->env = build_environment(config, o,
+				     out->user.unnamed_user ? text_of(out->description, "workdir")
+				     : *out->user.home	    ? out->user.home
+							    : "/");
+	name_user(out->description, &out->user);
+	json_object_set_new(out->description, "init", json_boolean(o->init));
+	json_object_set_new(out->description, "health",
+			    image_healthcheck(json_object_get(config, "Healthcheck")));
 	json_object_set_new(out->description, "stop",
 			    json_integer(stop_signal(text_of(config, "StopSignal"))));
 	return set_mounts(out->description, root, config, o->mounts);
@@ -262,6 +301,7 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 	file = image_open_direct(image, ROOT_CONFIG, O_RDONLY);
 	all = json_loadfd(file, 0, NULL);
 	config = json_object_get(all, "config");
+	warn_about_architecture(o->reference, text_of(all, "architecture"));
 	user = user ?: text_of(config, "User");
 	out->cmd = build_command(config, o->entrypoint, args);
 	if (!all)
@@ -316,15 +356,28 @@ int image_select(json_t *description)
 {
 	json_t *mounts = json_object_get(description, "mounts");
 	const size_t n = json_array_size(mounts);
+	const json_int_t layout = json_integer_value(json_object_get(description, "layout"));
+	size_t used = 0;
 	_free_ struct image_mount *list = calloc(n + 1, sizeof(*list));
 	int err = !list ? -ENOMEM : image_is_layer(text_of(description, "layer")) ? 0 : -EPROTO;
 
-	for (size_t i = 0; !err && i < n; i++)
-		err = read_mount(json_array_get(mounts, i), &list[i]);
-	if (err < 0)
-		return err;
+	for (size_t i = 0; !err && i < n; i++) {
+		err = read_mount(json_array_get(mounts, i), &list[used]);
+		used += list[used].kind != IMAGE_NODE_FILE || layout == IMAGE_LAYOUT_BASIC;
+	}
+	if (err < 0 || layout < 0 || layout > IMAGE_LAYOUT_RUNTIME)
+		return err ?: -EPROTO;
 	free(image_root.mounts);
-	image_root = (struct image_root){text_of(description, "file"), text_of(description, "layer"),
-					 take_ptr(list), n};
+	image_root = (struct image_root){
+		.file = text_of(description, "file"),
+		.layer = text_of(description, "layer"),
+		.mounts = take_ptr(list),
+		.n_mounts = used,
+		.layout = (enum image_layout)layout,
+		.nested = layout >= IMAGE_LAYOUT_RUNTIME &&
+			  !json_is_true(json_object_get(description, "init")),
+		.passwd_entry = text_of(description, "passwd"),
+		.group_entry = text_of(description, "group"),
+	};
 	return 0;
 }

@@ -7,11 +7,16 @@
  *   reference digest file   as in lib/image/store.h
  *   workdir                 the working directory within the root
  *   stop                    the signal that replaces SIGTERM
+ *   init                    true with --init
+ *   health                  the image's HEALTHCHECK, if it has one; see healthcheck.h
+ *   passwd group            lines for a user and a group that the image does not name
  *   mounts                  [{"kind","source","place"}], parents first. The kind is "volume", "bind",
  *                           "read-only" or "node". A volume has "data", the index of its --data directory.
+ *                           Only IMAGE_LAYOUT_BASIC uses the kind "node".
  *   layer                   the writable layer
+ *   layout                  an enum image_layout; absent if release 0.2 started the application
  *
- * "layer" and the sources of volumes are added on the node where the application starts.
+ * "layer", "layout" and the sources of volumes are added on the node where the application starts.
  */
 #ifndef SSI_RUN_IMAGE_DESCRIPTION_H
 #define SSI_RUN_IMAGE_DESCRIPTION_H

@@ -94,6 +94,10 @@ int image_option(struct image_options *o, const char *name, const char *value)
 			       : refuse(name, value,
 					"not an image reference; use a name such as redis:8, or oci:DIR:TAG");
 	o->dependent = name;
+	if (!value) {
+		*(!strcmp(name, "init") ? &o->init : &o->health) = true;
+		return 0;
+	}
 	if (!strcmp(name, "env"))
 		return add_variable(&o->env, value) ? 0 : refuse(name, value, "use NAME=VALUE or NAME");
 	if (!strcmp(name, "env-file"))

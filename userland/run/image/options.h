@@ -4,6 +4,7 @@
 #define SSI_RUN_IMAGE_OPTIONS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "userland/lib/image/reference.h"
 
@@ -14,6 +15,8 @@ struct image_options {
 	char reference[IMAGE_REFERENCE_MAX]; /* complete; "" without --image */
 	const char *dependent;		     /* the name of a given option that requires --image, or NULL */
 	enum image_pull pull;
+	bool init;			  /* --init: the program is not PID 1 */
+	bool health;			  /* --health-from-image */
 	const char *entrypoint, *workdir; /* NULL: the image's */
 	json_t *env, *env_files;	  /* "NAME=VALUE" strings, which need not be UTF-8 */
 	json_t *mounts;			  /* see description.h; the places are not resolved yet */

@@ -52,26 +52,27 @@ static bool find_user(int root, const char *user, struct image_user *out, char n
 		out->uid = pw->pw_uid;
 		out->gid = pw->pw_gid;
 		snprintf(name, 256, "%s", pw->pw_name);
-		if (pw->pw_dir && *pw->pw_dir)
-			snprintf(out->home, sizeof(out->home), "%s", pw->pw_dir);
+		snprintf(out->home, sizeof(out->home), "%s", pw->pw_dir && *pw->pw_dir ? pw->pw_dir : "/");
 		return true;
 	}
+	out->unnamed_user = out->uid != 0;
 	return numeric || !strcmp(user, "root");
 }
 
-static bool find_group(int root, const char *group, gid_t *gid)
+static bool find_group(int root, const char *group, gid_t *gid, gid_t *unnamed)
 {
 	_cleanup_(close_file) FILE *f = open_table(root, "/etc/group");
+	bool numeric = is_id(group, gid);
 	const struct group *gr;
 
-	if (is_id(group, gid))
-		return true;
 	while (f && (gr = fgetgrent(f))) {
+		if (numeric ? gr->gr_gid != *gid : strcmp(gr->gr_name, group) != 0)
+			continue;
 		*gid = gr->gr_gid;
-		if (!strcmp(gr->gr_name, group))
-			return true;
+		return true;
 	}
-	return false;
+	*unnamed = *gid;
+	return numeric;
 }
 
 static void add_group(struct image_user *out, gid_t gid)
@@ -97,11 +98,15 @@ bool image_user_find(int root, const char *spec, struct image_user *out)
 {
 	_free_ char *copy = strdup(spec);
 	char *group = copy, *user = strsep(&group, ":"), name[256] = "";
+	gid_t unused = 0;
 
-	*out = (struct image_user){.home = "/"};
+	*out = (struct image_user){0};
 	if (!user || !find_user(root, *user ? user : "0", out, name) ||
-	    (group && !find_group(root, group, &out->gid)) || out->uid > ID_MAX || out->gid > ID_MAX)
+	    (group && !find_group(root, group, &out->gid, &out->unnamed_group)) || out->uid > ID_MAX ||
+	    out->gid > ID_MAX)
 		return false;
+	if (!group && out->unnamed_user)
+		find_group(root, user, &unused, &out->unnamed_group);
 	add_group(out, out->gid);
 	if (!group && *name)
 		add_memberships(root, name, out);

@@ -9,8 +9,10 @@
 struct image_user {
 	uid_t uid;
 	gid_t gid;
-	char groups[1024]; /* GIDs, separated by commas */
-	char home[256];
+	char groups[1024];   /* GIDs, separated by commas */
+	char home[256];	     /* "" if the image has no entry for the user */
+	bool unnamed_user;   /* the image has no entry for the given number */
+	gid_t unnamed_group; /* the given group, or else such a user's number, if it has no entry; or 0 */
 };
 
 /* `spec` is USER[:GROUP], with names or numbers, or "" for root. Returns false if a name is unknown. */

@@ -155,8 +155,7 @@ static void restore_held(void)
 	} else if (ckpt_restore_check(&o, pids, all, error) < 0) {
 		reject_restore(failure_outcome(), error);
 	} else {
-		run.pid = space_host_pid(with_init, ROOT_PID);
-		run.main_pid = space_host_pid(with_init, MAIN_PID);
+		app_set_pids(with_init);
 		run.state = RUN_RESTORED;
 		migrate_set_phase(TARGET_RESTORED);
 		migrate_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
@@ -196,7 +195,7 @@ static void on_resumed(void)
 		migrate_data_over(true);
 	migration.dirs = DIRS_NONE;
 	if (early_exit_status >= 0)
-		app_child_ended(&run.space, ROOT_PID, early_exit_status);
+		app_child_ended(&run.space, run.space.first, early_exit_status);
 }
 
 /* Starts the restore once the images have arrived and CRIU is waiting. */
@@ -381,7 +380,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 	ckpt_tasks_prepare();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err == 0)
-		err = relay_pipes(run.opts.uid, run.opts.gid, child);
+		err = app_pipes(child);
 	local_tcp_begin();
 	if (err == 0)
 		migrate_set_phase(phase);

@@ -48,7 +48,7 @@ void migrate_stop_all(const pid_t *pids, int sig)
 
 		while (s && *s && *s != *p)
 			s++;
-		if ((!s || !*s) && *p != run.pid)
+		if ((!s || !*s) && (*p != run.pid || run.space.nested))
 			kill(*p, sig);
 	}
 }

@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -30,6 +30,9 @@ complete -c ssi-run -l env-file -r -F -d 'read environment variables from a file
 complete -c ssi-run -l entrypoint -x -d 'replace the entrypoint of the image'
 complete -c ssi-run -l workdir -x -d 'replace the working directory of the image'
 complete -c ssi-run -l pull -x -a 'missing always never' -d 'when to import the image'
+complete -c ssi-run -l init -d 'run the program of the image below an init process'
+complete -c ssi-run -l health-from-image -d 'use the health check of the image'
+complete -c ssi-run -l hostname -x -d 'host name on every node'
 complete -c ssi-run -l detach -d 'run in the background'
 complete -c ssi-run -l health -x -a 'tcp: http:' -d 'health check'
 complete -c ssi-run -l health-interval -x -d 'time between health checks'

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The files that a container runtime provides, such as /etc/hosts. They are ordinary files in the writable
+ * layer, so the program can change them, and its changes migrate.
+ */
+#ifndef SSI_CKPT_ROOT_PROVIDED_H
+#define SSI_CKPT_ROOT_PROVIDED_H
+
+#include <stdbool.h>
+
+/*
+ * `root` is the overlay, before anything is mounted in it. Unless the layer `is_new`, only the files that
+ * describe the node are written, and only if the program has not changed them. Returns 0 or -errno.
+ */
+int root_provide_files(int root, bool is_new);
+
+#endif

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Initializes an empty --data directory from the image, as podman does with a new named volume. */
+#ifndef SSI_CKPT_ROOT_VOLUME_H
+#define SSI_CKPT_ROOT_VOLUME_H
+
+#include "userland/lib/image/root.h"
+
+/*
+ * `root` is the overlay, before anything is mounted in it. Does nothing if the volume has any file, and leaves
+ * it empty after a failure. Returns 0 or -errno.
+ */
+int root_fill_volume(int root, const struct image_mount *volume);
+/* Returns true if `name` in the directory `at` is an empty directory. */
+bool root_is_empty(int at, const char *name);
+
+#endif

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/image/healthcheck.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "userland/lib/util/cleanup.h"
+
+#define NS_PER_MS	 1000000
+#define DEFAULT_MS	 30000 /* Docker's defaults */
+#define DEFAULT_FAILURES 3
+#define SHORTEST_MS	 100
+#define LONGEST_MS	 (24 * 3600 * 1000)
+#define MOST_FAILURES	 1000
+
+/* "Test" is ["CMD", WORD...], ["CMD-SHELL", LINE] or ["NONE"]. */
+static char *command_of(json_t *test)
+{
+	const char *form = json_string_value(json_array_get(test, 0)) ?: "";
+	json_t *words = !strcmp(form, "CMD-SHELL") ? json_pack("[ss]", "/bin/sh", "-c")
+			: !strcmp(form, "CMD")	   ? json_array()
+						   : NULL;
+	char *text;
+
+	for (size_t i = 1; i < json_array_size(test); i++)
+		json_array_append(words, json_array_get(test, i));
+	text = words && json_array_size(test) > 1 ? json_dumps(words, JSON_COMPACT) : NULL;
+	json_decref(words);
+	return text;
+}
+
+static int ms_of(json_t *given, const char *key)
+{
+	json_int_t ns = json_integer_value(json_object_get(given, key));
+
+	return ns <= 0 ? DEFAULT_MS : (int)MAX(SHORTEST_MS, MIN(ns / NS_PER_MS, LONGEST_MS));
+}
+
+json_t *image_healthcheck(json_t *given)
+{
+	_free_ char *what = command_of(json_object_get(given, "Test"));
+	json_int_t failures = json_integer_value(json_object_get(given, "Retries"));
+
+	if (!what)
+		return NULL;
+	return json_pack("{ss si si si}", "what", what, "interval_ms", ms_of(given, "Interval"), "timeout_ms",
+			 ms_of(given, "Timeout"), "failures",
+			 failures > 0 ? (int)MIN(failures, MOST_FAILURES) : DEFAULT_FAILURES);
+}

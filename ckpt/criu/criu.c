@@ -35,7 +35,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 
-#define GHOST_LIMIT	 (1U << 30)
 #define FORK_TRIES	 200
 #define LOG_LEVEL	 2 /* errors and warnings */
 #define CRIU_FD		 3 /* the RPC socket's fd in CRIU */
@@ -85,7 +84,7 @@ static void error_from_log(struct ckpt_job *j, const char *log, const char *what
 /* ---- request ---------------------------------------------------------------------------- */
 
 /*
- * Keys that do not fit in the request are dropped. CRIU then saves those files in the images, as it does
+ * Keys that do not fit in the message are dropped. CRIU then saves those files in the images, as it does
  * for all unlinked files.
  */
 static void put_external(struct criu_rpc *m, json_t *keys)
@@ -133,7 +132,7 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 	rpc_put_text(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
 	rpc_put_int(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
 	rpc_put_int(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
-	rpc_put_int(m, CRIU_OPTS_GHOST_LIMIT, GHOST_LIMIT);
+	rpc_put_int(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
 	rpc_put_int(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
 	if (restore && j->lazy)
 		rpc_put_int(m, CRIU_OPTS_LAZY_PAGES, 1);
@@ -149,8 +148,6 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 		put_inherited(m, NESTED_WORKER_KEY, WORKER_FD);
 	for (size_t i = 0; i < json_array_size(j->watched); i++)
 		rpc_put_text(m, CRIU_OPTS_IRMAP_SCAN_PATHS, json_string_value(json_array_get(j->watched, i)));
-	if (c->type == CRIU_DUMP)
-		put_external(m, j->external);
 }
 
 static int send_message(const struct criu *c, const struct criu_rpc *m)
@@ -170,12 +167,20 @@ static int send_request(const struct criu *c)
 	return send_message(c, &req);
 }
 
-/* Replies to a notification, telling CRIU to continue or to roll back. */
+/*
+ * Replies to a notification, telling CRIU to continue or to roll back. A dump takes its external files from the
+ * reply at CRIU_ALL_STOPPED, when the processes can open no more.
+ */
 static int reply_to_notify(struct criu *c, bool go_on)
 {
-	struct criu_rpc req = {0};
+	struct criu_rpc req = {0}, opts = {0};
 
 	c->waits = false;
+	if (c->type == CRIU_DUMP) {
+		rpc_put_int(&opts, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir); /* a required field */
+		put_external(&opts, c->job->external);
+		rpc_put_message(&req, CRIU_REQ_OPTS, &opts);
+	}
 	rpc_put_int(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
 	rpc_put_int(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
 	return send_message(c, &req);

@@ -37,6 +37,8 @@
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 
+#define CRIU_GHOST_LIMIT (1U << 30) /* bytes of a deleted file that a dump copies into the images */
+
 struct criu {
 	struct ckpt_job *job;	 /* borrowed */
 	enum criu_req_type type; /* CRIU_DUMP, CRIU_SINGLE_PRE_DUMP or CRIU_RESTORE */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/criu/criu.h"
+#include "ckpt/events/proc_files.h"
 #include "ckpt/task/restore.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -67,7 +68,10 @@ static int resume_late(int pid)
 	char error[CKPT_ERROR_MAX];
 
 	if (state == PENDING) {
-		state = tasks_restore(criu_get_image_dir(), error) == 0 ? RESTORED : FAILED;
+		state = proc_files_open(criu_get_image_dir(), error) ||
+					tasks_restore(criu_get_image_dir(), error)
+				? FAILED
+				: RESTORED;
 		if (state == FAILED && symlinkat(error, criu_get_image_dir(), CRIU_FAILURE_LINK) < 0)
 			perror(error);
 		if (state == FAILED)

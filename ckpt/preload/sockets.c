@@ -25,7 +25,8 @@
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
 
-#define EXPORTED __attribute__((visibility("default")))
+#define EXPORTED    __attribute__((visibility("default")))
+#define MESSAGE_MAX (8 << 20) /* the kernel cannot allocate a UNIX message of much more than 4 MiB */
 
 /* Provided by CRIU. Returns the fd of the image directory. */
 int criu_get_image_dir(void) __attribute__((weak));
@@ -42,10 +43,25 @@ static bool is_mark(int level, int name, const void *value, socklen_t len, uint3
 	return level == SOL_SOCKET && name == SO_MARK && len == sizeof(mark) && !memcmp(value, &mark, len);
 }
 
+/*
+ * CRIU reads SO_PEEK_OFF and then SO_SNDBUF to size its buffer for a socket's unread messages. But those are
+ * limited by the sender's SO_SNDBUF, and a dump fails if one does not fit.
+ */
+static void enlarge_peek_buffer(int name, void *value)
+{
+	static int previous;
+
+	if (previous == SO_PEEK_OFF && name == SO_SNDBUF)
+		*(int *)value = MESSAGE_MAX;
+	previous = name;
+}
+
 EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len)
 {
 	int r = (int)syscall(SYS_getsockopt, fd, level, name, value, len);
 
+	if (r == 0 && level == SOL_SOCKET)
+		enlarge_peek_buffer(name, value);
 	if (r == 0 && level == IPPROTO_UDP && name == UDP_CORK && supervisor_saves())
 		memset(value, 0, *len);
 	if (r == 0 && is_mark(level, name, value, *len, DIP_SOURCE_MARK))

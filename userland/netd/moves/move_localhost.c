@@ -44,7 +44,9 @@ static bool ask(struct move_source *s, uint32_t node)
 	if (localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
 		return false;
 	return steps_peer(&s->steps, node, SERVED_REQUEST,
-			  json_pack("{ss*}", "home", mode == STREAMS_AUTO ? home : NULL), SERVED_MS);
+			  json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL, "target",
+				    move_source_target(s)),
+			  SERVED_MS);
 }
 
 /* An older release rejects the request. A target that is unreachable fails the migration. */

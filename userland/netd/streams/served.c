@@ -121,7 +121,7 @@ static void remove_guests(struct netd *n, const char *home, struct listing *l)
 	}
 }
 
-static void add_names(struct netd *n, const char *home, json_t *answer)
+static void add_names(struct netd *n, const char *home, const char *target, json_t *answer)
 {
 	struct listing l = {.by_inode = json_object()};
 	json_t *names = json_object(), *datagrams = json_object(), *entry;
@@ -132,6 +132,8 @@ static void add_names(struct netd *n, const char *home, json_t *answer)
 	remove_kept(&l);
 	if (strcmp(home, member_self_name(n->member)))
 		remove_guests(n, home, &l);
+	if (target && strcmp(target, member_self_name(n->member)))
+		remove_guests(n, target, &l);
 	json_object_foreach(l.by_inode, inode, entry)
 	{
 		json_object_set_new(json_is_true(json_array_get(entry, 1)) ? datagrams : names,
@@ -149,7 +151,7 @@ static void peer_localhost(void *arg, uint32_t from, json_t *request, struct pee
 	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[localhost_mode(n)]);
 
 	if (home && n->member)
-		add_names(n, home, answer);
+		add_names(n, home, json_string_value(json_object_get(request, "target")), answer);
 	peer_call_answer(call, answer);
 }
 

@@ -5,6 +5,9 @@
  * "localhost:5432", "localhost:8125/udp" and "/run/x.sock". On nodes other than that home, the names of
  * applications with that home are omitted, because they belong to the home's localhost. "datagrams"
  * accompanies "names" and lists the UNIX datagram sockets; an abstract name starts with '@'.
+ *
+ * A migration adds "target" to the request. The names of applications with that home are omitted too, because
+ * the target reaches the same servers through ssi-streams.
  */
 #ifndef SSI_NETD_SERVED_H
 #define SSI_NETD_SERVED_H

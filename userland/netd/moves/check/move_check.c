@@ -21,6 +21,7 @@
 
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_groups.h"
+#include "move_kernel.h"
 #include "move_locks.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_service.h"
@@ -285,6 +286,10 @@ static void check_work(uv_work_t *work)
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
 			check_interface(job->refusals, path + 1, file);
+		else if (*path == '!')
+			move_check_sysctl(job->refusals, path + 1, file);
+		else if (*path == '?')
+			move_check_exists(job->refusals, path + 1, file);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
 		else

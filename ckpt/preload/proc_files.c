@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Opens the files in /proc that ckpt/events/proc_files.c has listed. CRIU has given each fd the directory /proc
+ * instead, through which even a process in a chroot reaches the file.
+ */
+#include "ckpt/events/proc_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ckpt/task/remote.h"
+#include "userland/lib/util/cleanup.h"
+
+static long replace(struct remote *r, const struct proc_file *f, const char *path, int flags)
+{
+	long fd = remote_call(r, SYS_openat, f->fd, remote_data(r, path, strlen(path) + 1), flags), result;
+
+	if (fd < 0)
+		return fd;
+	if (f->position > 0)
+		remote_call(r, SYS_lseek, fd, f->position, SEEK_SET);
+	result = remote_call(r, SYS_dup3, fd, f->fd, f->flags & O_CLOEXEC);
+	remote_call(r, SYS_close, fd);
+	return result < 0 ? result : 0;
+}
+
+/*
+ * The files of an exited process all fail with ESRCH, so any one will do. The child has no exit signal, which
+ * keeps CRIU from noticing it.
+ */
+static long replace_exited(struct remote *r, const struct proc_file *f)
+{
+	pid_t child = (pid_t)syscall(SYS_clone, 0, 0, 0, 0, 0);
+	char path[32];
+	long err;
+
+	if (child == 0)
+		_exit(0);
+	if (child < 0)
+		return -errno;
+	snprintf(path, sizeof(path), f->flags & O_DIRECTORY ? "%d" : "%d/stat", child);
+	err = replace(r, f, path, f->flags & ~O_ACCMODE);
+	waitpid(child, NULL, __WALL);
+	return err;
+}
+
+int proc_files_open(int images, char error[CKPT_ERROR_MAX])
+{
+	_close_ int list = openat(images, PROC_FILES_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	struct proc_file f = {0};
+	struct remote r = {0};
+	long err = 0, late;
+
+	if (list < 0 && errno != ENOENT)
+		err = -errno;
+	while (!err && list >= 0 && read(list, &f, sizeof(f)) == sizeof(f)) {
+		f.path[sizeof(f.path) - 1] = '\0';
+		err = remote_select(&r, f.pid)
+			      ?: *f.path ? replace(&r, &f, f.path, f.flags)
+					 : replace_exited(&r, &f);
+	}
+	late = remote_end(&r);
+	err = err ?: late;
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot open /proc/%s as fd %d of process %d: %s", f.path,
+			 f.fd, f.pid, strerror((int)-err));
+	return (int)err;
+}

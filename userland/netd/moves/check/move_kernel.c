@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Checks this node's limits and the paths that only have to exist; ckpt/check/needs_kernel.c lists them. */
+#include "move_kernel.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "move_check.h"
+
+/* Returns -1 if the kernel has no such limit. */
+static long long read_sysctl(const char *name)
+{
+	long long value = -1;
+	char path[128], *dot;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/sys/%s", name);
+	while ((dot = strchr(path, '.')))
+		*dot = '/';
+	f = fopen(path, "re");
+	if (!f)
+		return -1;
+	if (fscanf(f, "%lld", &value) != 1)
+		value = -1;
+	fclose(f);
+	return value;
+}
+
+void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
+{
+	long long least = json_integer_value(json_object_get(need, "least")), limit = read_sysctl(name);
+	char reason[128], remedy[192];
+
+	if (limit < 0 || limit >= least)
+		return;
+	snprintf(reason, sizeof(reason),
+		 "this limit is %lld on the target node, but the application needs %lld", limit, least);
+	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name, 2 * least);
+	move_refuse(refusals, name, remedy, reason);
+}
+
+void move_check_exists(json_t *refusals, const char *path, json_t *need)
+{
+	ino_t inode = (ino_t)json_integer_value(json_object_get(need, "inode"));
+	struct stat st;
+
+	if (stat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
+		move_refuse(refusals, path, json_string_value(json_object_get(need, "remedy")) ?: "create it",
+			    json_string_value(json_object_get(need, "reason")) ?: "this path is missing");
+}

@@ -48,6 +48,7 @@ $(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/d
 $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c \
 	userland/streams/protocol/frame.c userland/streams/protocol/messages.c \
 	userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
+$(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/streams.c,-ljansson)
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \

@@ -52,7 +52,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := all
 Q := $(if $(filter 1,$(V)),,@)
 
-CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug
+CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug soak
 HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
@@ -82,6 +82,7 @@ help:
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
 	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
+	@echo 'sudo make soak       run 3,000 random migrations and 500 random faults under checking clients (SEED=N)'
 	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=1 per fuzzer)'
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=steer|kddm|dip|migrate|stream|groups|idle|plan|balance|exec|image|short_circuit'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
@@ -325,6 +326,10 @@ check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(RELEAS
 	@$(if $(RESUME)$(TESTS),,rm -f $(PASSED))
 	@FULL=1 $(RUN) $(if $(TESTS),,--passed $(PASSED)) unit $(call pick,$(FULL_UNIT_TESTS)) fuzz $(call pick,$(FULL_FUZZ_TESTS)) \
 		net $(call pick,$(FULL_NET_TESTS)) vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))
+# The long runs of the randomised test; see tests/chaos/README.md.
+soak: all stage
+	$(need_root)
+	@SOAK=1 $(RUN) net $(call pick,tests/net/chaos/calm.sh tests/net/chaos/storm.sh)
 demo: all stage
 	$(need_root)
 	@tests/vm/demo

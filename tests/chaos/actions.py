@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: GPL-2.0
+"""What operators do. Several actions run at once, and none of them may cause a client error.
+
+An action is a function of the world, a random number generator and the node that receives the commands.
+"""
+import jobs
+from journal import until
+from workloads import CHAIN
+from world import HOME
+
+
+def migrate(world, rng, via):
+    """Operators take turns here, because a second migration of an application is only refused."""
+    app = world.some_app(rng)
+    with world.turns[app]:
+        world.migrate(via, app, "auto" if rng.random() < 0.1 else world.other_node(rng, app))
+
+
+def migrate_peers(world, rng, via):
+    """Migrate both ends of local connections at once."""
+    apps = set(rng.choice([CHAIN[:2], CHAIN[1:], CHAIN])) & {workload.name for workload in world.workloads}
+    world.journal.together([(world.migrate, via, app, world.other_node(rng, app)) for app in sorted(apps)])
+
+
+def migrate_twice(world, rng, via):
+    """Ask two nodes at once to migrate one application."""
+    app = world.some_app(rng)
+    targets = rng.sample(world.nodes, 2)
+    world.journal.together([(world.migrate, rng.choice(world.available()), app, target) for target in targets])
+
+
+def cancel(world, rng, via):
+    app = world.some_app(rng)
+    migration = world.begin_migration(rng, via, app, world.other_node(rng, app))
+    if world.cluster.netctl(rng.choice(world.available()), "cancel", app):
+        world.journal.count("cancels")
+    migration.join()
+
+
+def checkpoint(world, rng, via):
+    app = world.some_app(rng)
+    if "@" not in app and world.cluster.netctl(via, "checkpoint", app, "/var/checkpoint-" + app, "--leave-running",
+                                               "--keep", "2"):
+        world.journal.count("checkpoints")
+
+
+def migrate_several(world, via, field, *command):
+    result = world.cluster.netctl(via, *command)
+    for move in result.objects[0][field] if result.objects else []:
+        if "frozen_ms" in move:
+            world.migrated(move["app"], move.get("to") or move["node"])
+    for workload in [] if result else world.workloads:
+        world.targets[workload.name].update(world.nodes)
+    return result
+
+
+def balance(world, rng, via):
+    migrate_several(world, via, "moves", "balance")
+
+
+def resume(world, node):
+    """After a fault, the audit resumes the node if this fails."""
+    until(world.patience, lambda: world.cluster.netctl(world.available()[0], "resume", node) or world.faults, 0.5)
+
+
+def drain(world, rng, via):
+    node = rng.choice(world.nodes)
+    with world.reserve("drain") as reserved:
+        if reserved:
+            if migrate_several(world, via, "moved", "drain", node):
+                world.journal.count("drains")
+            resume(world, node)
+
+
+def restart_netd(world, rng, via):
+    node = rng.choice(world.nodes)
+    with world.reserve(node, "membership") as reserved:
+        if reserved:
+            with world.without(node):
+                world.journal.log(f"> {node}: restart netd")
+                world.cluster.must("netd", node, "stop")
+                world.cluster.start_netd(node)
+                world.journal.log(f"< {node}: restart netd")
+            world.journal.count("netd-restarts")
+
+
+def rotate_key(world, rng, via):
+    """A node that misses two rotations is locked out by design, so a round has at most one."""
+    with world.lock:
+        rotated, world.rotated = world.rotated, True
+    if not rotated and world.cluster.netctl(via, "key", "rotate"):
+        world.journal.count("key-rotations")
+
+
+def is_unused(world, node):
+    """The manual tells the operator to keep a node while it has closed connections or relays standard I/O."""
+    return not world.origins[node] and not any(flow["node"] == node for flow in world.get("flows"))
+
+
+def rejoin(world, rng, via):
+    node = rng.choice([node for node in world.nodes if node not in (HOME, via)])
+    with world.reserve(node, "drain", "membership") as reserved:
+        if not reserved:
+            return
+        with world.without(node):
+            if migrate_several(world, via, "moved", "drain", node) and until(5, lambda: is_unused(world, node)):
+                for workload in world.workloads:
+                    workload.vacate(world, node)
+                world.incarnations.pop(node, None)
+                if world.cluster.netctl(node, "leave") and world.cluster.join(node, HOME):
+                    world.journal.count("rejoins")
+        resume(world, node)
+
+
+# Each action with the number of times that it occurs in a round.
+ACTIONS = {migrate: 40, migrate_peers: 5, migrate_twice: 2, cancel: 5, checkpoint: 3, balance: 1, drain: 2,
+           restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: GPL-2.0
+"""The faults of the storm mode. Each is a context manager that breaks a node on entry and repairs it on exit."""
+import contextlib
+import time
+
+SHORT_SHARE = 0.6  # of the faults; the others last longer than the lease
+DURING_MIGRATION_SHARE = 0.85
+
+
+@contextlib.contextmanager
+def netd_killed(world, rng, node):
+    world.cluster.kill_netd(node)
+    yield
+    world.cluster.start_netd(node)
+
+
+@contextlib.contextmanager
+def pause(world, rng, node):
+    world.cluster.must("stop", node)
+    yield
+    world.cluster.must("cont", node)
+
+
+@contextlib.contextmanager
+def partition(world, rng, node):
+    world.cluster.must("cut", node)
+    yield
+    world.cluster.must("heal", node)
+
+
+@contextlib.contextmanager
+def link_cut(world, rng, node):
+    """Separate only two nodes. Either of them may lose its lease."""
+    peer = rng.choice([other for other in world.nodes if other != node])
+    world.faults[peer].add("link-cut")
+    world.cluster.must("cut", node, peer)
+    yield
+    world.cluster.must("heal", node, peer)
+
+
+@contextlib.contextmanager
+def quorum_loss(world, rng, node):
+    """Separate all nodes. The first ones to return may declare the last ones dead."""
+    for other in world.nodes:
+        world.faults[other].add("quorum-loss")
+    world.journal.together((world.cluster.must, "cut", other) for other in world.nodes)
+    yield
+    world.journal.together((world.cluster.must, "heal", other) for other in world.nodes)
+
+
+@contextlib.contextmanager
+def power_cut(world, rng, node):
+    """Namespaces share the host's page cache, so the data disk must discard its unsynced writes itself."""
+    world.cluster.must("cut", node)
+    world.cluster.disk(node, "crash")
+    world.cluster.must("kill", node)
+    world.cluster.call("heal", node)  # a namespace has lost its link, and gets a new one
+    yield
+    world.cluster.boot(node)
+
+
+@contextlib.contextmanager
+def disk_full(world, rng, node):
+    world.cluster.disk(node, "fill", "/srv")
+    yield
+    world.cluster.disk(node, "free", "/srv")
+
+
+@contextlib.contextmanager
+def run_full(world, rng, node):
+    world.cluster.disk(node, "fill", "/run")
+    yield
+    world.cluster.disk(node, "free", "/run")
+
+
+# Each fault with its relative frequency.
+FAULTS = {netd_killed: 4, pause: 2, partition: 3, link_cut: 1, quorum_loss: 1, power_cut: 3, disk_full: 2, run_full: 2}
+WITHOUT_LEASE_EXPIRY = (disk_full, run_full)
+
+
+def inject(world, rng, fault, name, lease):
+    """Apply a fault, usually to the source or the target of a migration that has just begun."""
+    running = world.locate()
+    app = "db" if fault is disk_full and "db" in running else world.some_app(rng, running)
+    target = world.other_node(rng, app)
+    node = rng.choice([running.get(app, target), target])
+    is_short = fault in WITHOUT_LEASE_EXPIRY or rng.random() < SHORT_SHARE
+    seconds = rng.uniform(0.05, 0.3) * lease if is_short else rng.uniform(1.1, 1.6) * lease
+    with world.reserve(node) as reserved:
+        if not reserved:
+            return
+        world.clients.tolerate_errors()
+        world.faults[node].add(name)
+        migration = None
+        if rng.random() < DURING_MIGRATION_SHARE:
+            migration = world.begin_migration(rng, rng.choice(world.available()), app, target)
+        world.journal.log(f"FAULT {name} on {node} for {seconds:.1f} s")
+        with world.without(node), fault(world, rng, node):
+            time.sleep(seconds)
+        world.journal.log(f"REPAIRED {name} on {node}")
+    world.journal.count("faults", "faults." + name)
+    return migration

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: GPL-2.0
+"""Compares each node after all applications have stopped with its state before the first one started."""
+import collections
+import re
+
+from cluster import REMOTE
+from journal import until
+from world import HOME
+
+# Objects that stay by design: logs, netssi's own fixed files, and what the applications have created.
+PERMANENT = re.compile(r"process ssi-streams$|file /srv/db(\.moved|\.before)?$|file /run/netssi/(log/|[a-z.-]*$)|"
+                       r"file /run/(back|front|proxy|mount)(/|$)")
+# Objects that expire a minute after their connection has closed.
+EXPIRING = re.compile(r"flow |stream tcp |entry ")
+EXPIRY_SECONDS = 75
+# The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
+MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd": 24, "megabyte ssi-streams": 24}
+
+
+class Leaks:
+    def __init__(self, world):
+        self.world, self.baseline = world, {}
+        world.journal.together((lambda node: self.baseline.update({node: self.inventory(node)}), node)
+                               for node in world.nodes)
+
+    def inventory(self, node):
+        return collections.Counter(self.world.cluster.on(node, REMOTE + "/inventory.sh").out.splitlines())
+
+    def stop_applications(self):
+        """Waiting standbys go first, because they would replace the running instance."""
+        for workload in self.world.workloads:
+            for node in self.world.nodes:
+                workload.vacate(self.world, node)
+
+        def stopped():
+            apps = self.world.locate()
+            self.world.journal.together((self.world.cluster.on, HOME, "netctl", "signal", app, "TERM") for app in apps)
+            return not apps
+        until(self.world.patience, stopped, 0.5)
+
+    def leaked(self, node, wait_for_expiry):
+        extra = self.inventory(node) - self.baseline[node] - collections.Counter(MARGINS)
+        return {item: count for item, count in extra.items()
+                if not PERMANENT.match(item) and (wait_for_expiry or not EXPIRING.match(item))}
+
+    def check(self, seconds, wait_for_expiry):
+        def check_node(node):
+            def clean():
+                leaked[node] = self.leaked(node, wait_for_expiry)
+                return not leaked[node]
+            until(seconds + EXPIRY_SECONDS * wait_for_expiry, clean, 10 if wait_for_expiry else 1)
+        leaked = {}
+        self.stop_applications()
+        self.world.journal.together((check_node, node) for node in self.world.nodes)
+        for node, items in sorted(leaked.items()):
+            for kind in sorted({item.split()[0] for item in items}):
+                self.world.journal.violation(f"leak ({kind})", f"{node}: " + ", ".join(
+                    f"{count} x {item}" for item, count in items.items() if item.split()[0] == kind))

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: GPL-2.0
+"""The workload's own servers, which run on the nodes: servers.py ROLE NAME
+
+Each instance has a random identity and numbers its replies, so that a client notices a rollback. It also appends
+numbered heartbeats to /share/beats/NAME. The order of the lines shows two instances running at once without
+comparing the nodes' clocks. The servers use blocking calls in several threads, and import little to stay small.
+"""
+import _socket as socket
+import _thread
+import os
+import sys
+import time
+
+BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 8081
+BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
+HEARTBEAT_SECONDS = 0.1
+DATAGRAM_SECONDS = 0.01  # the time to serve one, so that a migration often finds others unread
+
+identity = os.urandom(4).hex().encode()
+replies = 0
+lock = _thread.allocate_lock()
+
+
+def spawn(function, *args):
+    _thread.start_new_thread(function, args)
+
+
+def stamp(word):
+    global replies
+    with lock:
+        replies += 1
+        return b"%s %s %d\n" % (word.strip(), identity, replies)
+
+
+def heartbeats(name):
+    number = 0
+    while True:
+        number += 1
+        with open("/share/beats/" + name, "ab") as file:
+            file.write(b"%s %d %s\n" % (identity, number, socket.gethostname().encode()))
+        time.sleep(HEARTBEAT_SECONDS)
+
+
+def receive(connection, end):
+    """Return one message. The peer sends the next one only after the reply."""
+    message = b""
+    while not message.endswith(end):
+        more = connection.recv(1024)
+        if not more:
+            raise EOFError
+        message += more
+    return message
+
+
+def serve(connection, end, reply):
+    try:
+        while True:
+            connection.sendall(reply(receive(connection, end)))
+    except EOFError:
+        pass
+    except OSError as error:
+        print("connection:", error, flush=True)
+    connection.close()
+
+
+def listen(address, end, reply):
+    unix = isinstance(address, str)
+    listener = socket.socket(socket.AF_UNIX if unix else socket.AF_INET)
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    if unix and os.access(address, os.F_OK):
+        os.unlink(address)
+    listener.bind(address)
+    listener.listen(256)
+
+    def accept():
+        while True:
+            spawn(serve, socket.socket(fileno=listener._accept()[0]), end, reply)
+    spawn(accept)
+
+
+def echo_datagrams(address):
+    server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
+    server.bind(address)
+
+    def answer():
+        while True:
+            word, client = server.recvfrom(1024)
+            try:
+                server.sendto(stamp(word), client)
+            except OSError as error:
+                print("sendto:", error, flush=True)
+            time.sleep(DATAGRAM_SECONDS)
+    spawn(answer)
+
+
+class Front:
+    """Answers `GET /.../ROUTE/WORD`. ROUTE is direct, or a connection to the back end such as tcp-new or unix-kept."""
+
+    def __init__(self):
+        self.kept = {}
+
+    def reply(self, request):
+        route, word = request.split()[1].decode().split("/")[-2:]
+        status, body = (200, stamp(word.encode())) if route == "direct" else self.ask(route, word.encode())
+        return b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)
+
+    def ask(self, route, word):
+        back, step = self.kept.pop(route, None), "connect"
+        try:
+            if not back:
+                unix, datagrams = route.startswith("unix"), route.startswith("udp")
+                back = socket.socket(socket.AF_UNIX if unix else socket.AF_INET,
+                                     socket.SOCK_DGRAM if datagrams else socket.SOCK_STREAM)
+                back.settimeout(20 if datagrams else None)
+                back.connect(BACK_SOCKET if unix else ("127.0.0.1", BACK_PORT))
+            step = "send"
+            back.sendall(word + b"\n")
+            step = "receive"
+            body = receive(back, b"\n")
+            while route.startswith("udp") and not body.startswith(word):  # a migration may duplicate a datagram
+                body = receive(back, b"\n")
+        except (OSError, EOFError) as error:
+            back.close()
+            return 500, f"{type(error).__name__} in {step} on {socket.gethostname()}".encode()
+        if route.endswith("kept"):
+            self.kept[route] = back
+        else:
+            back.close()
+        return 200, body
+
+
+def main(role, name):
+    _thread.stack_size(256 << 10)
+    if role == "back":
+        listen(("127.0.0.1", BACK_PORT), b"\n", stamp)
+        listen(BACK_SOCKET, b"\n", stamp)
+        echo_datagrams(("127.0.0.1", BACK_PORT))
+    elif role == "front":
+        front = Front()
+        listen(("", FRONT_PORT), b"\r\n\r\n", front.reply)
+        listen(FRONT_SOCKET, b"\r\n\r\n", front.reply)
+    elif role == "udp":
+        echo_datagrams(("", UDP_PORT))
+    else:
+        listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT}[role]), b"\n", stamp)
+    heartbeats(name)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

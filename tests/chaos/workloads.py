@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: GPL-2.0
+"""The applications that run throughout the test, and the clients that check each of them."""
+import dataclasses
+import os
+
+from cluster import REMOTE
+from remote import servers
+from world import HOME
+
+DATA = "/srv/db"
+REDIS = ["redis-server", "--protected-mode", "no", "--save", "", "--appendonly", "yes"]
+
+
+@dataclasses.dataclass
+class Clients:
+    """A group of equal clients. The protocols are in remote/clients.py."""
+    name: str
+    protocol: str
+    port: int
+    period: float  # the mean number of seconds between a client's requests
+    kept: bool = False  # whether a client keeps its connection
+    count: int = 1
+    path: str = ""
+
+
+def kept_and_new(name, protocol, port, kept=1):
+    return [Clients(name + "-kept", protocol, port, 0.15 * kept, True, kept),
+            Clients(name + "-new", protocol, port, 0.15)]
+
+
+def relayed(name, port, paths):
+    return [Clients(f"{name}-{route}", "http", port, 0.1, True, path=path) for route, path in paths.items()]
+
+
+def server(role, name=None):
+    return ["python3", "-S", REMOTE + "/servers.py", role, name or role]
+
+
+@dataclasses.dataclass
+class Workload:
+    name: str
+    node: str  # where it starts
+    weight: float  # its share of the migrations
+    command: list  # the arguments of ssi-run
+    clients: list
+    directory: str = ""  # a directory that must exist and belong to the application's user
+    volatile = False  # whether a restart loses the data that its clients have written
+
+    def prepare(self, world):
+        """Run once, before the first start."""
+        path = f"{world.cluster.share}/beats/{self.name}"
+        open(path, "w").close()
+        os.chmod(path, 0o666)
+
+    def start(self, world, node=None):
+        node = node or self.node
+        if self.directory:
+            world.cluster.must_on(node, "install", "-d", "-o", world.user, self.directory)
+        name = self.name.split("@")[0]
+        result = world.cluster.on(node, "ssi-run", "--detach", "--name", name, *self.arguments(world))
+        world.journal.log(f"start {self.name} on {node} = {result.status} {result.err}")
+        return result
+
+    def arguments(self, world):
+        return self.command if world.user == "root" else ["--user", world.user, *self.command]
+
+    def maintain(self, world):
+        """Run in each audit, after the application has been restarted if necessary."""
+
+    def vacate(self, world, node):
+        """Run before a drained node leaves the cluster, and on all nodes at the end."""
+
+    def may_exit(self, faults):
+        """Return whether the program itself exits after these faults of its node."""
+        return False
+
+
+class Proxy(Workload):
+    def arguments(self, world):
+        return super().arguments(world) + (["-g", "user root;"] if world.user == "root" else [])
+
+
+class Database(Workload):
+    """Syncs each write to a data directory before it replies."""
+
+    def prepare(self, world):
+        world.cluster.must_on(self.node, "sh", "-c", f"install -d -o {world.user} {DATA} && sync -f {DATA}")
+
+    def start(self, world, node=None):
+        """Try each node that has had the directory. A node with an old copy must refuse or redirect the start."""
+        last = world.location.get(self.name, self.node)
+        result = None
+        for node in sorted(world.nodes, key=lambda node: node == last):
+            if world.cluster.on(node, "ls", "-d", DATA) and (result := super().start(world, node)):
+                break
+        return result
+
+    def may_exit(self, faults):
+        return "disk-full" in faults
+
+
+class Container(Workload):
+    volatile = True
+
+    def prepare(self, world):
+        world.cluster.must_on("client", "bash", "-ec", f". {REMOTE}/images.sh; image_redis /share")
+
+    def arguments(self, world):
+        return ["--env", "SERVER_UID=" + ("0" if world.user == "root" else "999"), *self.command]
+
+
+class Standby(Workload):
+    """Has a waiting instance on every node but the first."""
+
+    def maintain(self, world):
+        present = {app["node"] for app in world.get("apps", "--standbys") if app["app"] == self.name}
+        for node in set(world.nodes[1:]) - present:
+            self.start(world, node)
+
+    def vacate(self, world, node):
+        pids = world.cluster.on(node, "pgrep", "-P", "1", "-f", f"^ssi-run --detach --name {self.name} ").out.split()
+        if pids:
+            world.cluster.on(node, "kill", *pids)
+
+
+class Backend(Workload):
+    """Is named after the node where it starts, and cannot start beside another backend."""
+
+    def start(self, world, node=None):
+        for app, location in world.locate().items():
+            if "@" in app and location == self.node:
+                world.migrate(HOME, app, "auto")
+        return super().start(world)
+
+
+ROUTES = ["tcp-new", "tcp-kept", "unix-new", "unix-kept"]
+CHAIN = ["proxy", "front", "back"]  # each connects to the next through localhost and through a UNIX socket
+
+WORKLOADS = [
+    Workload("udp", "n2", 6, server("udp"), [Clients("udp", "datagrams", servers.UDP_PORT, 0.025)]),
+    # With 32 or more connections, a migration takes the fast path.
+    Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, "--appendfsync", "always",
+                             "--auto-aof-rewrite-min-size", "64kb"], kept_and_new("db", "counter", 6379, kept=36)),
+    Container("container", "n3", 1,
+              ["--image", "oci:/share/layout:redis", "--", *REDIS, "--port", "6380", "--dir", "/run"],
+              kept_and_new("container", "counter", 6380)),
+    Standby("standby", "n3", 2, ["--standby", "--health", f"tcp:{servers.STANDBY_PORT}", *server("standby")],
+            kept_and_new("standby", "echo", servers.STANDBY_PORT)),
+    Backend("pool@n2", "n2", 1, ["--share", *server("pool", "pool@n2")],
+            kept_and_new("pool", "echo", servers.POOL_PORT, kept=4)),
+    Backend("pool@n3", "n3", 1, ["--share", *server("pool", "pool@n3")], []),
+    Workload("back", HOME, 1, server("back"), [], os.path.dirname(servers.BACK_SOCKET)),
+    Workload("front", HOME, 1, server("front"),
+             relayed("front", servers.FRONT_PORT, {route: "/" + route for route in ROUTES + ["udp-kept"]}),
+             os.path.dirname(servers.FRONT_SOCKET)),
+    Proxy("proxy", HOME, 1, ["nginx", "-e", "/share/proxy.log", "-c", REMOTE + "/nginx.conf"],
+          relayed("proxy", 8080, {route: f"/{route}/direct" for route in ROUTES}), "/run/proxy"),
+]

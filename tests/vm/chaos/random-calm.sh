@@ -1,0 +1,13 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 7200
+# Runs the calm mode of the randomised test (tests/chaos/README.md) with the modules, and with applications that do not
+# run as root.
+CLUSTER=$TEST_TOP/tests/vm/cluster
+. "${TEST_TOP:?}/tests/chaos/lib.sh"
+export NETDIR=$TEST_O/vm
+
+chaos 3 calm migrations=100 --lease 30 --user nobody --patience 120
+for node in n1 n2 n3; do
+	assert on $node test -d /sys/module/ssi_core
+done

@@ -13,7 +13,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <filesystem>
+#include <fstream>
 #include <map>
+#include <string>
 
 extern "C" {
 #include "userland/lib/loaders/open_sockets.h"
@@ -113,6 +116,23 @@ TEST(OpenSockets, MatchSystemCallResults)
 		EXPECT_EQ(s.port, port(fd, getsockname));
 		EXPECT_EQ(s.peer, port(fd, getpeername));
 	}
+}
+
+/* Every supervisor loads the iterator, so the verifier's work delays every start and migration. */
+TEST(OpenSockets, IsCheapToVerify)
+{
+	long most = 0, count;
+
+	ASSERT_TRUE(open_sockets_prepare());
+	for (const auto &entry : std::filesystem::directory_iterator("/proc/self/fdinfo")) {
+		std::ifstream info(entry.path());
+
+		for (std::string word; info >> word;)
+			if (word == "verified_insns:" && info >> count)
+				most = std::max(most, count);
+	}
+	EXPECT_GT(most, 0);
+	EXPECT_LT(most, 50000);
 }
 
 } // namespace

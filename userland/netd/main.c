@@ -158,6 +158,19 @@ static void on_restart(void *arg)
 	member_stop(n->member, false, 0, on_stopped, n);
 }
 
+/* Held packets are in netd's memory, and nobody retransmits a datagram. */
+static bool is_busy(void *arg)
+{
+	struct netd *n = arg;
+	bool busy = datapath_holds_packets(n->datapath);
+	static bool logged;
+
+	if (busy && !logged)
+		log_notice("waiting until a migration has released its packets");
+	logged |= busy;
+	return busy;
+}
+
 static const struct member_events member_events = {
 	.lease = on_lease,
 	.ready = on_ready,
@@ -165,6 +178,7 @@ static const struct member_events member_events = {
 	.status = on_status,
 	.behind = on_behind,
 	.restart = on_restart,
+	.busy = is_busy,
 };
 
 static bool gate_member(void *arg)

@@ -155,6 +155,8 @@ uint64_t datapath_unix_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */
 bool datapath_serves(struct datapath *dp, const char *app);
+/* Returns true if this node queues packets for a migration, or is about to. */
+bool datapath_holds_packets(struct datapath *dp);
 /* Returns true while this node is still bringing up VIPs. */
 bool datapath_exposing(const struct datapath *dp);
 

@@ -393,6 +393,25 @@ bool datapath_serves(struct datapath *dp, const char *app)
 	return true;
 }
 
+bool datapath_holds_packets(struct datapath *dp)
+{
+	const struct kddm_object *obj;
+	struct port_value pv;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct vip *v = datapath_ports_vip(dp, obj->key);
+
+		if (!v || port_is_ring(obj))
+			continue;
+		object_read(obj, &pv, sizeof(pv));
+		if ((pv.state == PORT_HOLD && pv.node == datapath_self(dp)) ||
+		    (dp->hold && hold_is_held(dp->hold, datapath_hold_key(v, obj->key))))
+			return true;
+	}
+	return false;
+}
+
 void datapath_sweep(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;

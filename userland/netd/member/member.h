@@ -66,6 +66,11 @@ struct member_events {
 	void (*behind)(void *arg, bool behind);
 	/* Restart netd, because its membership state on disk has changed. */
 	void (*restart)(void *arg);
+	/*
+	 * Optional. Returns true while a planned shutdown should wait for work that needs the cluster. The
+	 * shutdown waits for a few seconds at most.
+	 */
+	bool (*busy)(void *arg);
 };
 
 struct member_params {

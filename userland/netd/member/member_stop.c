@@ -68,13 +68,14 @@ static struct member_stop_facts gather_facts(struct member *m, uint64_t now)
 	 * failure.
 	 */
 	const bool announced = !e->hold_ms || !self || self->flags & NODE_AWAY;
+	const bool busy = m->params.events->busy && m->params.events->busy(m->params.arg);
 
 	return (struct member_stop_facts){
 		/* Wait so that nodes that stop at the same time can get their extended lease too. */
 		.held = announced && member_lease(m)->lease_ms >= e->hold_ms &&
-			now - e->away_ms > TOGETHER_MS,
+			now - e->away_ms > TOGETHER_MS && !busy,
 		.alone = is_leaderless(m, now),
-		.handed_on = !member_is_leader(m) || kddm_count(m->nodes) < 2,
+		.handed_on = (!member_is_leader(m) || kddm_count(m->nodes) < 2) && !busy,
 		.late = now >= e->deadline_ms,
 		.broken = m->raft && kddm_raft_broken(m->raft), /* see kddm_log.h */
 	};

@@ -65,7 +65,10 @@ static void settle(struct netd *n, struct supervisor *k)
 
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
 		return; /* leave it to that operation */
-	if (objects_move(&n->sets, app, &m, NULL)) {
+	/* A migration between two other nodes must not preserve an old copy on this one. */
+	if (objects_move(&n->sets, app, &m, NULL) &&
+	    (m.src == member_self(n->member) || m.dst == member_self(n->member) ||
+	     supervisor_state(k) == SUPERVISOR_MOVED)) {
 		settle_record(n, app, &m);
 		return;
 	}

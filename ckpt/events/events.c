@@ -14,7 +14,6 @@
 
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/loaders/deadlines.h"
 #include "userland/lib/util/cleanup.h"
@@ -22,6 +21,7 @@
 #define EVENTS_FILE "events" /* absent if there is nothing to save */
 
 static json_t *saved;
+static json_t *external; /* the job's list of external files */
 
 static int open_images(const struct ckpt_job *j)
 {
@@ -56,16 +56,16 @@ void ckpt_events_before_round(void)
 	setenv(EVENTS_DEADLINES_ENV, id, 1);
 }
 
-static void expect_descriptor(void *external, const struct ckpt_fd *f)
+static void expect_descriptor(void *arg, const struct ckpt_fd *f)
 {
+	(void)arg;
 	pty_data_expect(f);
-	mqueues_expect(f, external);
 }
 
 /* Major number 1 has /dev/null and the like; other devices may be terminals. */
 static void find_special_fd(void *found, const struct ckpt_fd *f)
 {
-	if ((S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1) || is_mqueue(f->pid, f->fd, &f->st))
+	if (S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1)
 		*(bool *)found = true;
 }
 
@@ -89,12 +89,22 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 		in_ipc_namespace(j, mqueues_mount); /* fails if the kernel has no such queues */
 	if (!json_is_array(j->external))
 		j->external = json_array();
-	fds_each(examined, expect_descriptor, j->external);
+	external = j->external;
+	saved = json_object();
+	fds_each(examined, expect_descriptor, NULL);
+}
+
+static void find_external(void *arg, const struct ckpt_fd *f)
+{
+	(void)arg;
+	mqueues_find(f, external);
+	proc_files_save(f, external, saved);
 }
 
 void ckpt_events_frozen(const pid_t *pids)
 {
 	pty_data_take(pids);
+	fds_each(pids, find_external, NULL);
 }
 
 static int save_ipc(void)
@@ -118,7 +128,6 @@ int ckpt_events_save(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err;
 
-	saved = json_object();
 	err = report(j, "save the unread data of a terminal", pty_data_save(saved));
 	err = err ?: report(j, "save an event descriptor", descriptors_save(dir, saved));
 	if (!err && j->own_ipc)
@@ -148,8 +157,9 @@ int ckpt_events_patch(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: mqueues_patch(dir, saved) ?: timers_patch(dir);
 
+	err = err ?: proc_files_patch(dir, saved) ?: closed_connections_patch(dir);
 	pty_data_patch(dir, saved);
-	return report(j, "read the timers and event descriptors in the images", err);
+	return report(j, "read the timers and file descriptors in the images", err);
 }
 
 static int load_ipc(void)

@@ -46,20 +46,18 @@ static const char *inode_text(ino_t inode, char text[KEY_MAX])
 	return text;
 }
 
-void mqueues_expect(const struct ckpt_fd *f, json_t *external)
+void mqueues_find(const struct ckpt_fd *f, json_t *external)
 {
-	char key[KEY_MAX], inode[KEY_MAX];
+	char inode[KEY_MAX];
 	struct stat own;
 
 	if (!is_mqueue(f->pid, f->fd, &f->st) || fstat(queues, &own) < 0 || own.st_dev != f->st.st_dev ||
 	    json_object_get(open_queues, inode_text(f->st.st_ino, inode)))
 		return;
-	snprintf(key, sizeof(key), "file[%x:%llx]", (unsigned int)fds_info(f, "mnt_id: %u"),
-		 (unsigned long long)f->st.st_ino);
-	json_array_insert_new(external, 0, json_string(key));
 	open_queues = open_queues ?: json_object();
 	json_object_set_new(open_queues, inode,
-			    json_pack("{ss si}", "key", key, "fd", mqueue_reopen(f->pid, f->fd)));
+			    json_pack("{sO si}", "key", saved_external_key(f, external), "fd",
+				      mqueue_reopen(f->pid, f->fd)));
 }
 
 static int send_all(mqd_t queue, json_t *messages)

@@ -49,14 +49,21 @@ void pty_data_patch(int dir, json_t *saved);
 int pty_data_load(json_t *saved);
 
 /*
- * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_expect() adds
+ * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_find() adds
  * CRIU's key to `external` if the descriptor is a queue.
  */
 int mqueues_mount(void);
-void mqueues_expect(const struct ckpt_fd *f, json_t *external);
+void mqueues_find(const struct ckpt_fd *f, json_t *external);
 int mqueues_save(json_t *saved);
 int mqueues_patch(int dir, json_t *saved);
 int mqueues_load(json_t *saved);
+
+/* proc_files.c. proc_files_save() adds CRIU's key to `external` if CRIU could not open the file again. */
+void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved);
+int proc_files_patch(int dir, json_t *saved);
+
+/* closed_connections.c */
+int closed_connections_patch(int dir);
 
 /* sysv.c, in the caller's IPC namespace. */
 void sysv_save(json_t *saved);
@@ -64,6 +71,8 @@ int sysv_load(json_t *saved);
 
 /* saved.c: helpers for `saved`. saved_append() takes the reference to `item`. */
 void saved_append(json_t *saved, const char *key, json_t *item);
+/* Makes CRIU dump the file as an external one. Returns the key, which `external` owns. */
+json_t *saved_external_key(const struct ckpt_fd *f, json_t *external);
 int64_t saved_int(const json_t *object, const char *key);
 json_t *saved_from_bytes(const void *data, size_t len);
 /* The caller frees the result. Returns NULL if `text` is invalid. */

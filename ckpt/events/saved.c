@@ -46,3 +46,13 @@ unsigned char *saved_to_bytes(const json_t *text, size_t *len)
 					   (strchr(digits, at[1]) - digits));
 	return bytes;
 }
+
+/* The key goes first, because a dump drops the keys that do not fit in its message to CRIU. */
+json_t *saved_external_key(const struct ckpt_fd *f, json_t *external)
+{
+	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_info(f, "mnt_id: %u"),
+				   (unsigned long long)f->st.st_ino);
+
+	json_array_insert_new(external, 0, key);
+	return key;
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migrates the open files in /proc that CRIU cannot open again: those of threads, which it creates only after
+ * the files, and those whose process or thread has exited.
+ *
+ * CRIU dumps such a file as an external one, under a key. The target replaces the key with the directory /proc,
+ * and ckpt/preload/proc_files.c replaces that directory with the file once the threads exist.
+ */
+#include "ckpt/events/proc_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/events/parts.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+
+#define PROC	      "/proc/"
+#define FILE_POSITION 3 /* of enum file_field */
+
+/* ---- dump ---- */
+
+/* A new process with the same PID has other inodes. */
+static bool has_exited(const struct ckpt_fd *f)
+{
+	struct stat st;
+
+	return stat(f->link, &st) < 0 || st.st_ino != f->st.st_ino;
+}
+
+/* `dir` is /proc/ID. The directory of a thread is not listed in /proc, but can be opened. */
+static bool is_thread(const char *dir, int id)
+{
+	char path[PATH_MAX + 16];
+	_procfs_ struct procfs status = {0};
+	int process = id;
+
+	snprintf(path, sizeof(path), "%s/status", dir);
+	status.file = fopen(path, "re");
+	while (procfs_next_line(&status) && sscanf(status.line, "Tgid: %d", &process) != 1)
+		;
+	return process != id;
+}
+
+/* `path` is the part of the link after PROC. */
+static bool criu_can_open(const struct ckpt_fd *f, const char *path)
+{
+	char dir[PATH_MAX];
+	int id, tid, end;
+
+	if (sscanf(path, "%d%n", &id, &end) != 1)
+		return true;
+	if (has_exited(f))
+		return false;
+	if (sscanf(path + end, "/task/%d", &tid) == 1)
+		return tid == id;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(path + end - f->link), f->link);
+	return !is_thread(dir, id);
+}
+
+void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved)
+{
+	const char *inner = image_inner(f->link) ?: f->link, *path = inner + strlen(PROC);
+	_close_ int fd = -1;
+	json_t *key;
+
+	if (strncmp(inner, PROC, strlen(PROC)) != 0 || criu_can_open(f, path))
+		return;
+	fd = fds_get(f);
+	key = saved_external_key(f, external);
+	saved_append(saved, "proc-files",
+		     json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
+			       (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
+			       fds_inner_pid(f->pid), "fd", f->fd, "flags",
+			       fds_info(f, "flags: %o") | (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
+			       "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
+}
+
+/* ---- restore ---- */
+
+static enum entry_field put_directory(void *by_key, struct rpc_reader entry, FILE *out)
+{
+	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes, key = criu_field(file, FILE_NAME).bytes;
+	json_t *proc = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
+			      : NULL;
+	struct criu_rpc more;
+
+	if (!json_is_string(proc))
+		return ENTRY_NONE;
+	more = (struct criu_rpc){0};
+	rpc_put_text(&more, FILE_NAME, json_string_value(proc));
+	rpc_put_int(&more, FILE_EXTERNAL, 0);
+	rpc_put_int(&more, FILE_FLAGS, O_RDONLY | O_DIRECTORY);
+	rpc_put_int(&more, FILE_POSITION, 0);
+	rpc_put_int(&more, FILE_MODE, S_IFDIR | 0555);
+	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
+	fwrite(more.data, 1, more.len, out);
+	return ENTRY_FILE;
+}
+
+static int put_list(FILE *out, const void *all)
+{
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		json_t *saved = json_array_get(all, i);
+		const char *path = json_string_value(json_object_get(saved, "path"));
+		struct proc_file file = {.pid = (int32_t)saved_int(saved, "pid"),
+					 .fd = (int32_t)saved_int(saved, "fd"),
+					 .flags = (int32_t)saved_int(saved, "flags"),
+					 .position = saved_int(saved, "position")};
+
+		if (!path || strlen(path) >= sizeof(file.path))
+			return -EPROTO;
+		strcpy(file.path, path);
+		if (fwrite(&file, sizeof(file), 1, out) != 1)
+			return -EIO;
+	}
+	return 0;
+}
+
+int proc_files_patch(int dir, json_t *saved)
+{
+	json_t *all = json_object_get(saved, "proc-files"), *by_key, *file;
+	size_t i;
+	int err;
+
+	if (!all)
+		return 0;
+	by_key = json_object();
+	json_array_foreach(all, i, file)
+	{
+		json_object_set(by_key, json_string_value(json_object_get(file, "key")),
+				json_object_get(file, "proc"));
+	}
+	err = criu_files_rewrite(dir, put_directory, by_key)
+		      ?: criu_image_replace(dir, PROC_FILES_FILE, put_list, all);
+	json_decref(by_key);
+	return err;
+}

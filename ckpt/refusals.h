@@ -62,6 +62,8 @@ json_t *ckpt_notes(const pid_t *pids);
  *   :ADDRESS:PORT  a loopback UDP service: {"taker": the program that serves it here}
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/interface.h
  *   ~NAME          a user who must have the same UID: {"uid"}
+ *   !SYSCTL        a limit of the kernel: {"least"}
+ *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_files(const pid_t *pids, char *const *data);
 

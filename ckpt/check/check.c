@@ -56,8 +56,13 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 	char reason[128];
 
 	if (strcmp(kind, "inotify") == 0 && check_watches(f))
-		check_refuse_fd(c, f, "an inotify watch on an overlay file system cannot be migrated",
+		check_refuse_fd(c, f,
+				"an inotify watch on a file system without file handles, such as an overlay "
+				"or /proc, cannot be migrated",
 				"configure the program to poll, or to watch files on another file system");
+	else if (strcmp(kind, "inotify") == 0 && watches_deleted_file(f))
+		check_refuse_fd(c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
+				"try again after the program has closed the file");
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
@@ -416,6 +421,7 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 	else if (S_ISREG(f->st.st_mode)) {
 		check_database(c, f);
 		check_lease(c, f);
+		check_namespace_fd(c, f);
 	}
 }
 
@@ -559,6 +565,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_process_tree(&c);
 	check_tasks(&c);
 	check_links(&c);
+	check_reopening(&c);
 	if (notes)
 		json_decref(runfiles_survey(&c));
 	if (pids && *pids) {

@@ -16,6 +16,7 @@ void check_inet(struct check *c, const struct ckpt_fd *f, int fd);
 
 /* check_namespaces.c */
 void check_namespaces(struct check *c, pid_t pid);
+void check_namespace_fd(struct check *c, const struct ckpt_fd *f);
 
 /* Sets the "with" field of the last entry in `parted` to the name of the peer. */
 void check_set_peer_name(struct check *c, const char *who);
@@ -31,6 +32,16 @@ void check_name_process(pid_t pid, char *out, size_t size);
 bool check_in_flight(struct check *c, ino_t inode);
 /* Adds the loopback UDP services that the processes send to, for ckpt_files(). */
 void check_services(json_t *files, const pid_t *pids);
+
+/* check_reopen.c */
+void check_reopening(struct check *c);
+
+/*
+ * needs_kernel.c. Both add to a ckpt_files() list. needs_path() returns the new entry, for which the target
+ * refuses with `reason` and `remedy` if `path` does not exist.
+ */
+void needs_kernel(json_t *list, const pid_t *pids);
+json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy);
 
 /* check_family.c */
 void check_process_tree(struct check *c);

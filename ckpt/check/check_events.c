@@ -85,6 +85,10 @@ void check_event_fd(struct check *c, const struct ckpt_fd *f)
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
 		check_refuse_fd(c, f, "this fanotify group has unread events",
 				"try again after the program has read them");
+	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && fds_info(f, "fanotify sdev:%x") >= 0)
+		check_refuse_fd(
+			c, f, "a fanotify mark on a whole file system cannot be migrated",
+			"make the program mark mounts or directories, or restart it on the target node");
 	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
 		check_pidfd(c, f);
 	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&

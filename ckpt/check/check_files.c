@@ -37,7 +37,7 @@ static bool lacks_file_handles(pid_t pid, unsigned int device)
 	int id;
 
 	while (procfs_next_mount(&mounts, &mount)) {
-		if (mount.device != device || strcmp(mount.type, "overlay") != 0)
+		if (mount.device != device)
 			continue;
 		snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, mount.path);
 		if (name_to_handle_at(AT_FDCWD, inside, &none, &id, 0) < 0 && errno == EOPNOTSUPP)

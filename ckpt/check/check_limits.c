@@ -5,6 +5,7 @@
  */
 #include <dirent.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -12,8 +13,12 @@
 #include "ckpt/check/check.h"
 #include "userland/lib/kernel/open_fds.h"
 
-#define CRIU_FDS   2	/* fds that CRIU opens inside a process */
-#define CRIU_PIPES 1024 /* most pipes, and most FIFOs, whose data CRIU can save */
+#define CRIU_FDS	2    /* fds that CRIU opens inside a process */
+#define CRIU_PIPES	1024 /* most pipes, and most FIFOs, whose data CRIU can save */
+#define CRIU_CODE_KIB	256
+#define CRIU_THREAD_KIB 32
+
+#define STANDARD_SIGNALS 31 /* the others are real-time signals, which are queued */
 
 static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 {
@@ -35,7 +40,7 @@ static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 	return n;
 }
 
-void check_limits(struct check *c, pid_t pid)
+static void check_open_files(struct check *c, pid_t pid)
 {
 	struct rlimit files;
 
@@ -53,6 +58,61 @@ void check_limits(struct check *c, pid_t pid)
 			     "files in it",
 			     "try again after it has closed a file or exited, or raise its open file limit");
 	}
+}
+
+/* CRIU maps its code and a stack for each thread into the process. */
+static void check_address_space(struct check *c, pid_t pid)
+{
+	struct rlimit space;
+	int64_t needed_kib;
+
+	if (prlimit(pid, RLIMIT_AS, NULL, &space) < 0 || space.rlim_cur == RLIM_INFINITY)
+		return;
+	needed_kib = procfs_status(pid, "VmSize", 0, 0) + CRIU_CODE_KIB +
+		     procfs_status(pid, "Threads", 0, 0) * CRIU_THREAD_KIB;
+	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
+		check_refuse(c, pid, -1, "",
+			     "this process has reached its address space limit, and CRIU needs to map its "
+			     "code into it",
+			     "raise the limit with `prlimit --pid PID --as=BYTES`");
+}
+
+/* CRIU queues the pending signals again under the process's limit, which counts all signals of its user. */
+static void check_pending_signals(struct check *c, pid_t pid)
+{
+	_procfs_ struct procfs status = procfs_open(pid, "status");
+	unsigned long long queued = 0, limit = 0, set, pending = 0;
+
+	while (procfs_next_line(&status)) {
+		sscanf(status.line, "SigQ: %llu/%llu", &queued, &limit);
+		if (sscanf(status.line, "SigPnd: %llx", &set) == 1 ||
+		    sscanf(status.line, "ShdPnd: %llx", &set) == 1)
+			pending |= set;
+	}
+	if (queued > limit && pending >> STANDARD_SIGNALS)
+		check_refuse(c, pid, -1, "", "this process has more pending signals than its limit allows",
+			     "raise the limit with `prlimit --pid PID --sigpending=NUMBER`");
+}
+
+/* The kernel keeps such a timer, but does not let CRIU create one. */
+static void check_timers(struct check *c, pid_t pid)
+{
+	_procfs_ struct procfs timers = procfs_open(pid, "timers");
+	int tid;
+
+	while (procfs_next_line(&timers))
+		if (sscanf(timers.line, "notify: %*[a-z]/tid.%d", &tid) == 1 && tgkill(pid, tid, 0) < 0)
+			check_refuse(c, pid, -1, "",
+				     "a POSIX timer that signals an exited thread cannot be migrated",
+				     "make the program call timer_delete() before the thread exits");
+}
+
+void check_limits(struct check *c, pid_t pid)
+{
+	check_open_files(c, pid);
+	check_address_space(c, pid);
+	check_pending_signals(c, pid);
+	check_timers(c, pid);
 }
 
 void check_many_pipes(struct check *c)

@@ -66,3 +66,14 @@ void check_namespaces(struct check *c, pid_t pid)
 			refuse(c, pid, s);
 	}
 }
+
+/* CRIU opens a namespace again through a process that is in it. The link has the form "net:[INODE]". */
+void check_namespace_fd(struct check *c, const struct ckpt_fd *f)
+{
+	char name[16];
+	ino_t own = sscanf(f->link, "%15[a-z]:[", name) == 1 ? namespace_inode(f->pid, name) : 0;
+
+	if (own && own != f->st.st_ino)
+		check_refuse_fd(c, f, "a file descriptor for another namespace cannot be migrated",
+				"make the program close it");
+}

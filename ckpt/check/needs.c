@@ -5,7 +5,7 @@
  *
  * CRIU migrates only deleted files. Every other file must exist on the target with the same size, and a
  * file open for writing must be the same file. There are two exceptions. An append-only log below /var/log
- * continues in the target's own file, which is created if necessary; elsewhere such a file could belong to
+ * continues in the target's own file, which is created with its directories if necessary; elsewhere such a file could belong to
  * a database and must not be split. In /run and /tmp, which are emptied at boot, the target creates lock
  * files, PID files and the directories that hold them or sockets. The program's other runtime files there
  * are copied (runfiles.c).
@@ -14,13 +14,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <linux/un.h>
+#include <netinet/tcp.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "ckpt/files/runfiles.h"
@@ -190,6 +193,37 @@ static void add_parent_dirs(void *fs, const char *path)
 	runfiles_place(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
 }
 
+/* CRIU adds each watch again by its path. */
+static void add_watched(void *arg, const char *path)
+{
+	struct files *fs = arg;
+
+	if (path[strlen(path) - 1] == '/') {
+		add_parent_dirs(fs, path);
+	} else if (fs->addresses && !image_root.file && fs->bytes < FILES_BYTES && !files_is_virtual(path) &&
+		   !check_in_data_dirs(fs->data, path) && !json_object_get(fs->created.paths, path)) {
+		fs->bytes += strlen(path) + 2 * FILE_BYTES;
+		needs_path(fs->list, path,
+			   "a file that the application watches is missing on the target node",
+			   "copy it to the target node, or pass its directory to ssi-run --data");
+	}
+}
+
+/* The target creates the missing directories of a log. Those that exist may have any owner. */
+static void add_log_dirs(struct files *fs, const char *log)
+{
+	char dir[PATH_MAX];
+	struct stat in, st;
+
+	for (const char *at = log; (at = strchr(at + 1, '/'));) {
+		snprintf(dir, sizeof(dir), "%.*s", (int)(at - log), log);
+		if (!files_is_log(dir) || json_object_get(fs->list, dir) || !runfiles_stat(dir, &in, &st))
+			continue;
+		add_dir(fs, dir, &in, &st);
+		json_object_del(json_object_get(fs->list, dir), "owner");
+	}
+}
+
 /* Returns false for a wildcard or loopback address. */
 static bool address_text(const struct in6_addr *six, char text[INET6_ADDRSTRLEN])
 {
@@ -202,9 +236,21 @@ static bool address_text(const struct in6_addr *six, char text[INET6_ADDRSTRLEN]
 	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
 }
 
+/* Returns true for a TCP connection that was reset, or that both sides have closed. */
+static bool is_closed_connection(int fd)
+{
+	struct sockaddr_in peer; /* SO_PEERNAME rejects a buffer that is larger than the address */
+	struct tcp_info info;
+	socklen_t len = sizeof(info), address_len = sizeof(peer);
+
+	/* Unlike getpeername(), SO_PEERNAME also reports a former peer. */
+	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_state == TCP_CLOSE &&
+	       getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &peer, &address_len) == 0;
+}
+
 /*
  * Gets the local address that the socket requires, as text. A connected datagram socket can send from any
- * address and requires none.
+ * address, and a closed connection is restored without one.
  */
 static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 {
@@ -214,7 +260,7 @@ static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 	int type = 0, free_bind = 0;
 
 	if (getsockname(fd, (struct sockaddr *)&at, &len) < 0 ||
-	    (at.ss_family != AF_INET && at.ss_family != AF_INET6))
+	    (at.ss_family != AF_INET && at.ss_family != AF_INET6) || is_closed_connection(fd))
 		return false;
 	len = sizeof(type);
 	getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len);
@@ -297,14 +343,22 @@ static void add_abstract(struct files *fs, int fd)
 	json_object_set_new(fs->list, key, json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
 }
 
-static void add_plain_socket(struct files *fs, const struct open_socket *s)
+/* The record does not distinguish a closed connection from a socket that is only bound. */
+static bool is_plain_and_closed(const struct ckpt_fd *f)
+{
+	_close_ int fd = f->socket.state == TCP_CLOSE ? fds_get(f) : -1;
+
+	return fd >= 0 && is_closed_connection(fd);
+}
+
+static void add_plain_socket(struct files *fs, const struct ckpt_fd *f)
 {
 	char text[INET6_ADDRSTRLEN];
 	struct in6_addr local;
 
-	memcpy(&local, s->local, sizeof(local));
-	if (fs->addresses && !(s->flags & OPEN_SOCKET_FREEBIND) && address_text(&local, text) &&
-	    !json_object_get(fs->list, text))
+	memcpy(&local, f->socket.local, sizeof(local));
+	if (fs->addresses && !(f->socket.flags & OPEN_SOCKET_FREEBIND) && address_text(&local, text) &&
+	    !json_object_get(fs->list, text) && !is_plain_and_closed(f))
 		json_object_set_new(fs->list, text, json_object());
 }
 
@@ -370,6 +424,33 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, i
 			 (int)f->st.st_gid, text, (int)in.st_uid);
 }
 
+/*
+ * CRIU keeps a deleted file that has other hard links under a temporary link in its old directory, which the
+ * target must therefore share. That does not apply to program files, which netd sends, or to the lower layers of
+ * an overlay, which CRIU copies.
+ */
+static void need_link_dir(struct files *fs, const struct ckpt_fd *f, const char *name)
+{
+	static char *const programs[] = {"/usr", "/lib", "/opt", NULL};
+	_close_ int fd = fds_get(f);
+	char dir[PATH_MAX];
+	struct statfs type;
+	struct stat st;
+	json_t *need;
+
+	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
+	if (image_root.file || files_is_virtual(name) || check_in_data_dirs(programs, name) ||
+	    check_in_data_dirs(fs->data, name) || fstatfs(fd, &type) < 0 ||
+	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_inside(f->pid, dir, &st) < 0)
+		return;
+	need = needs_path(
+		fs->list, dir,
+		"the application uses a file that was deleted from this directory but has other hard links, "
+		"and the directory is not on shared storage",
+		"remove the other hard links, or make the program close the file");
+	json_object_set_new(need, "inode", json_integer((json_int_t)st.st_ino));
+}
+
 /* A running process may have closed the fd, or reused its number, since it was listed. */
 static bool is_still_open(const struct ckpt_fd *f)
 {
@@ -389,21 +470,25 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 
 	select_process(fs, f->pid);
 	if (open_socket_is_plain(&f->socket))
-		add_plain_socket(fs, &f->socket);
+		add_plain_socket(fs, f);
 	else if (S_ISSOCK(f->st.st_mode))
 		add_socket(fs, f);
 	if (S_ISFIFO(f->st.st_mode))
 		add_pipe(fs, f);
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
-		check_watched(f, add_parent_dirs, fs);
+		check_watched(f, add_watched, fs);
 	if ((!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode)) || is_mqueue(f->pid, f->fd, &f->st))
 		return;
 	flags = fds_info(f, "flags: %o");
 	snprintf(name, sizeof(name), "%s", f->link);
 	if (flags < 0 || !is_still_open(f))
 		return;
-	if (!f->st.st_nlink || check_cut_deleted(name) || add_own_dir(fs, name, &f->st))
+	if (!f->st.st_nlink || add_own_dir(fs, name, &f->st))
 		return;
+	if (check_cut_deleted(name)) {
+		need_link_dir(fs, f, name);
+		return;
+	}
 	/*
 	 * The lease blocks the migration. Checking the file on either node would open it and break the lease.
 	 */
@@ -412,7 +497,9 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		return;
 	}
 	log = creation_attrs(fs, f, flags);
-	if (log)
+	if (log && files_is_log(name))
+		add_log_dirs(fs, name);
+	else if (log)
 		runfiles_each_parent(name, add_dir, fs);
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
 	check_add_locks(json_object_get(fs->list, name), f);
@@ -614,6 +701,20 @@ static void add_closed_files(json_t *files, const pid_t *pids, char *const *data
 	json_decref(created);
 }
 
+/* The entry of a watched file that is also open says whether the target can create it. */
+static void drop_watched_duplicates(json_t *files)
+{
+	const char *key;
+	json_t *file;
+	void *next;
+
+	json_object_foreach_safe(files, next, key, file)
+	{
+		if (*key == '?' && json_object_get(files, key + 1))
+			json_object_del(files, key);
+	}
+}
+
 /* ---- trimming the list to size ---- */
 
 static bool is_closed_file(const char *name, json_t *file)
@@ -677,6 +778,8 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	files = list(pids, data, true);
 	runfiles_alone(files, pids);
 	add_closed_files(files, pids, data);
+	drop_watched_duplicates(files);
+	needs_kernel(files, pids);
 	check_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);

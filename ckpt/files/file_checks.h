@@ -13,8 +13,12 @@ void check_lease(struct check *c, const struct ckpt_fd *f);
 
 void check_add_locks(json_t *file, const struct ckpt_fd *f);
 
-/* watches.c. Calls fn for each directory that the inotify fd watches. The path ends with a slash. */
-void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *dir), void *arg);
+/*
+ * watches.c. check_watched() calls fn for each directory and regular file that the inotify fd watches. The path
+ * of a directory ends with a slash. watches_deleted_file() considers only a tmpfs, where CRIU needs a path.
+ */
+void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg);
+bool watches_deleted_file(const struct ckpt_fd *f);
 
 /* mounts.c */
 void check_own_mounts(struct check *c);

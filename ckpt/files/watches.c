@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Finds the directories that programs watch with inotify. The kernel reports a file handle for each, but
+ * Finds the files and directories that programs watch with inotify. The kernel reports a file handle for each, but
  * CRIU needs the path.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "ckpt/files/file_checks.h"
@@ -53,38 +55,66 @@ static bool parse(const char *line, unsigned int *device, struct handle *h)
 	return true;
 }
 
-/* Resolves an fdinfo line to the watched directory's path, with a trailing slash. */
-static bool resolve_watch(const char *line, char path[PATH_MAX])
+/* Opens the file of an fdinfo line, and a directory of its file system as `mount`. Either may be -1. */
+static int open_watched(const char *line, int *mount)
 {
-	_close_ int mount = -1, dir = -1;
 	struct handle h = {0};
 	unsigned int device;
+
+	*mount = parse(line, &device, &h) ? open_mount(device) : -1;
+	return *mount < 0 ? -1 : open_by_handle_at(*mount, &h.head, O_PATH | O_CLOEXEC);
+}
+
+/* Resolves an fdinfo line to the path of a regular file, or that of a directory with a trailing slash. */
+static bool resolve_watch(const char *line, char path[PATH_MAX])
+{
+	_close_ int mount = -1, file = open_watched(line, &mount);
+	struct stat st;
 	char fd[64];
 	ssize_t n;
 
-	mount = parse(line, &device, &h) ? open_mount(device) : -1;
-	dir = mount < 0 ? -1 : open_by_handle_at(mount, &h.head, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	snprintf(fd, sizeof(fd), "/proc/self/fd/%d", dir);
-	n = dir < 0 ? -1 : readlink(fd, path, PATH_MAX - 2);
+	snprintf(fd, sizeof(fd), "/proc/self/fd/%d", file);
+	n = fstat(file, &st) < 0 ? -1 : readlink(fd, path, PATH_MAX - 2);
 	if (n <= 0 || *path != '/')
 		return false;
 	path[n] = '\0';
 	if (check_cut_deleted(path))
 		return false;
-	strcat(path, "/");
-	return true;
+	if (S_ISDIR(st.st_mode))
+		strcat(path, "/");
+	return S_ISDIR(st.st_mode) || (S_ISREG(st.st_mode) && n > 1);
 }
 
-void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *dir), void *arg)
+static struct procfs open_info(const struct ckpt_fd *f)
 {
-	char info[64], line[512], path[PATH_MAX];
-	FILE *lines;
+	char name[32];
 
-	snprintf(info, sizeof(info), "/proc/%d/fdinfo/%d", f->pid, f->fd);
-	lines = fopen(info, "re");
-	while (lines && fgets(line, sizeof(line), lines))
-		if (resolve_watch(line, path))
+	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
+	return procfs_open(f->pid, name);
+}
+
+void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg)
+{
+	_procfs_ struct procfs info = open_info(f);
+	char path[PATH_MAX];
+
+	while (procfs_next_line(&info))
+		if (resolve_watch(info.line, path))
 			fn(arg, path);
-	if (lines)
-		fclose(lines);
+}
+
+bool watches_deleted_file(const struct ckpt_fd *f)
+{
+	_procfs_ struct procfs info = open_info(f);
+
+	while (procfs_next_line(&info)) {
+		_close_ int mount = -1, file = open_watched(info.line, &mount);
+		struct statfs fs;
+		struct stat st;
+
+		if (fstatfs(mount, &fs) == 0 && fs.f_type == TMPFS_MAGIC &&
+		    (fstat(file, &st) < 0 || !st.st_nlink))
+			return true;
+	}
+	return false;
 }

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Lists what the target's kernel must provide: the limits, interfaces and virtual files that a restore needs. */
+#include <limits.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "ckpt/check/check.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+
+/* Hardly any node has lower limits, so smaller needs are not listed. */
+#define MAPPINGS_GRANTED 1024
+#define FDS_GRANTED	 1024
+/* CRIU has this many mappings and fds of its own in a process while it restores it. */
+#define CRIU_MAPPINGS 128
+#define CRIU_FDS      32
+
+struct kernel_needs {
+	json_t *list;
+	long mappings, fds, watches;
+};
+
+json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy)
+{
+	char key[PATH_MAX + 1];
+
+	snprintf(key, sizeof(key), "?%s", path);
+	json_object_set_new(list, key, json_pack("{ss ss}", "reason", reason, "remedy", remedy));
+	return json_object_get(list, key);
+}
+
+static void need_limit(json_t *list, const char *sysctl, long least, long granted)
+{
+	char key[64];
+
+	snprintf(key, sizeof(key), "!%s", sysctl);
+	if (least > granted)
+		json_object_set_new(list, key, json_pack("{sI}", "least", (json_int_t)least));
+}
+
+static long count_lines(pid_t pid, const char *name, const char *prefix)
+{
+	_procfs_ struct procfs file = procfs_open(pid, name);
+	long n = 0;
+
+	while (procfs_next_line(&file))
+		n += strncmp(file.line, prefix, strlen(prefix)) == 0;
+	return n;
+}
+
+static bool is_below(const char *path, const char *dir)
+{
+	return check_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
+}
+
+/* The application's cgroup is created only after the check. */
+static void add_virtual_file(json_t *list, const char *link)
+{
+	const char *path = image_inner(link) ?: link;
+
+	if ((is_below(path, "/sys") && !is_below(path, "/sys/fs/cgroup")) || is_below(path, "/proc/sys"))
+		needs_path(list, path, "the target's kernel lacks this file, which the application has open",
+			   "make the program close it, or choose a node with the same devices and modules");
+}
+
+static void add_interface(json_t *list, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	char name[IFNAMSIZ] = "", path[64];
+	socklen_t len = sizeof(name);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 || !*name)
+		return;
+	snprintf(path, sizeof(path), "/sys/class/net/%s", name);
+	needs_path(list, path,
+		   "a socket is bound to this interface (SO_BINDTODEVICE), which the target node lacks",
+		   "give the interface the same name on both nodes");
+}
+
+static void add_fd(void *arg, const struct ckpt_fd *f)
+{
+	struct kernel_needs *k = arg;
+	char info[32];
+
+	if (f->fd > k->fds)
+		k->fds = f->fd;
+	snprintf(info, sizeof(info), "fdinfo/%d", f->fd);
+	if (strcmp(f->link, "anon_inode:inotify") == 0)
+		k->watches += count_lines(f->pid, info, "inotify wd:");
+	else if (S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket))
+		add_interface(k->list, f);
+	else if (S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode))
+		add_virtual_file(k->list, f->link);
+}
+
+void needs_kernel(json_t *list, const pid_t *pids)
+{
+	struct kernel_needs k = {.list = list};
+
+	fds_each(pids, add_fd, &k);
+	for (; pids && *pids; pids++) {
+		long mappings = count_lines(*pids, "maps", "");
+
+		if (mappings > k.mappings)
+			k.mappings = mappings;
+	}
+	need_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
+	need_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
+	need_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
+}

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: GPL-2.0
 /* netctl exec, push and get: run a command on several nodes, and copy files to and from them with rsync. */
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/exec/copy.h"
 #include "userland/tools/exec/rolling.h"
 
 #define WAIT_S	      900
-#define COPIES_MAX    32 /* concurrent rsync processes; each needs one of netd's client slots */
-#define RSYNC_WORDS   10
+#define COPIES_MAX    32  /* concurrent rsync processes; each needs one of netd's client slots */
 #define INPUT_WAIT_MS 300 /* for the first bytes from the previous command of a pipeline */
+
+static const char *own_node = "";
 
 static bool is_listed(const char *list, const char *name)
 {
@@ -53,6 +53,8 @@ static int select_nodes(struct netctl *c, struct session *s)
 
 		if (name && (all || is_listed(list, name)))
 			s->targets[s->n++].node = name;
+		if (name && json_is_true(json_object_get(row, "self")))
+			own_node = name;
 	}
 	for (char *rest = list, *name; !all && (name = strsep(&rest, ","));) {
 		for (i = 0; i < s->n && strcmp(s->targets[i].node, name); i++)
@@ -162,65 +164,42 @@ const struct netctl_command cmd_exec = {
 
 /* ---- push and get ---- */
 
-/* Returns a path that rsync takes neither for an option nor for the name of a host or a daemon. */
-static char *rsync_path(const char *node, const char *path, const char *subdirectory)
+/* Returns NULL if nothing needs to be copied. `push` is NULL for get. */
+static const char **copy_command(const struct netctl *c, const struct push *push, const char *node)
 {
-	char *text;
-
-	if (asprintf(&text, "%s%s%s%s%s%s%s", node ?: "", node ? ":" : "",
-		     *path == '/' || (node && *path == '~') ? "" : "./", path, subdirectory ? "/" : "",
-		     subdirectory ?: "", subdirectory ? "/" : "") < 0)
-		abort();
-	return text;
-}
-
-/* With a trailing slash, rsync would give an existing destination the owner and mode of the source. */
-static char *without_trailing_slash(char *path)
-{
-	for (size_t n = strlen(path); n > 1 && path[n - 1] == '/' && path[n - 2] != ':'; n--)
-		path[n - 1] = '\0';
-	return path;
-}
-
-/* rsync's quick check would skip a file that changed within one second and kept its size. */
-static const char **rsync_command(struct netctl *c, const char *node)
-{
-	bool push = c->command == &cmd_push;
-	const char *words[RSYNC_WORDS] = {
-		"rsync",
-		"--archive",
-		"--ignore-times",
-		"--secluded-args",
-		"--mkpath",
-		"--rsh=ssi-rsh",
-		without_trailing_slash(rsync_path(push ? NULL : node, c->arg[1], NULL)),
-		rsync_path(push ? node : NULL, c->arg[2], push ? NULL : node)};
-	const char **argv = malloc(sizeof(words));
-
-	if (!argv)
-		abort();
-	return memcpy(argv, words, sizeof(words));
+	if (!push)
+		return get_command(node, c->arg[1], c->arg[2]);
+	return !strcmp(node, own_node) && push_is_in_place(push) ? NULL : push_command(push, node);
 }
 
 static int run_copy(struct netctl *c)
 {
+	struct push source, *push = c->command == &cmd_push ? &source : NULL;
 	struct session s = {0}, batch;
-	struct stat st;
 	int r = select_nodes(c, &s);
 
 	if (r)
 		return r;
-	if (c->command == &cmd_push && lstat(c->arg[1], &st) < 0)
-		return print_error(EXIT_FAILED, NULL, "%s: %s", c->arg[1], strerror(errno));
+	r = push ? push_prepare(push, c->arg[1], c->arg[2]) : 0;
+	if (r < 0)
+		return print_error(EXIT_FAILED, NULL, "%s: %s", c->arg[1], strerror(-r));
 	session_run(&s); /* finds the nodes that refuse, because rsync would only report a protocol error */
-	for (struct target *t = s.targets; t < s.targets + s.n; t++)
-		if (target_succeeded(t))
-			*t = (struct target){.node = t->node, .argv = rsync_command(c, t->node)};
+	for (struct target *t = s.targets; t < s.targets + s.n; t++) {
+		const char **argv = target_succeeded(t) ? copy_command(c, push, t->node) : NULL;
+
+		if (argv)
+			*t = (struct target){.node = t->node, .argv = argv};
+	}
 	for (size_t i = 0; i < s.n; i += COPIES_MAX) {
 		batch = s;
 		batch.targets += i;
 		batch.n = MIN(s.n - i, COPIES_MAX);
 		batch.local = true;
+		batch.input = push && push->entries >= 0;
+		if (batch.input) {
+			dup2(push->entries, STDIN_FILENO);
+			lseek(STDIN_FILENO, 0, SEEK_SET);
+		}
 		session_run(&batch);
 		s.signal = batch.signal;
 	}

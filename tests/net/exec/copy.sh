@@ -1,0 +1,45 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Compare netctl push and get with a local rsync, for each kind of source and of existing destination.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/exec/lib.sh"
+cluster_up 2
+cluster_form 2
+exec_begin
+cp "$TEST_TOP/tests/net/support/exec/copies" "$SHARE/"
+
+step "the results equal those of rsync, and the source is unchanged"
+on n1 /share/copies push </dev/null
+on n1 /share/copies get </dev/null
+
+step "a push onto the source leaves the source alone, also through shared storage"
+state() { on n1 sh -c 'stat -c "%i %h %y" $0 && getcap $0' "$1"; }
+for dir in /usr/local/bin /share; do
+	on n1 sh -ec 'cp /usr/bin/true $0/a; ln $0/a $0/b; setcap cap_net_bind_service=ep $0/a' $dir
+	before=$(state $dir/a)
+	for destination in $dir/ $dir/a; do
+		run 0 on n1 netctl push all $dir/a $destination
+		assert_eq "$(state $dir/a)" "$before" "the source after a push to $destination"
+	done
+	assert_match "$(on n2 getcap $dir/a)" cap_net_bind_service=ep
+done
+# Only a push that needs no rsync can succeed without one in PATH.
+for source in /usr/local/bin/a .; do
+	run 0 on n1 sh -c 'cd /usr/local/bin && exec env PATH=/none "$(command -v netctl)" push n1 $0 /usr/local/bin' "$source"
+done
+
+step "a change that keeps the size and the time is copied"
+for text in 1 2; do
+	on n1 sh -c 'echo $0 >/tmp/f && touch -d @1000 /tmp/f' $text
+	run 0 on n1 netctl push n2 /tmp/f /tmp/
+done
+assert_eq "$(on n2 cat /tmp/f)" 2
+
+step "a tilde is root's home directory, and wildcards are expanded"
+# shellcheck disable=SC2088
+run 0 on n1 netctl push n2 /tmp/f '~/sub/'
+assert_eq "$(on n2 cat /root/sub/f)" 2
+# shellcheck disable=SC2088
+run 0 on n1 netctl get n2 '~/su*/' /share/got
+assert_eq "$(cat "$SHARE/got/n2/sub/f")" 2

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * If the source ends in "/" or ".", rsync gives the destination directory the owner and mode of the source.
+ * A push to /etc or /tmp must never do that, so such sources are passed to rsync in another form.
+ */
+#include "userland/tools/exec/copy.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <pwd.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/tools/exec/channel.h"
+
+/* ---- paths ---- */
+
+enum form {
+	FORM_NAME,	/* "a/b" is copied as b, also if it is a symbolic link */
+	FORM_DIRECTORY, /* "a/b/" is copied as b, and a symbolic link is followed */
+	FORM_ENTRIES,	/* ".", "a/.." and "/" have no name, so only their entries are copied */
+};
+
+__attribute__((format(printf, 1, 2))) static char *text(const char *fmt, ...)
+{
+	char *result;
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (vasprintf(&result, fmt, ap) < 0)
+		abort();
+	va_end(ap);
+	return result;
+}
+
+/* Returns the last component of the path, and its length without trailing slashes. */
+static const char *last_name(const char *path, int *len)
+{
+	const char *end = path + strlen(path), *name;
+
+	while (end > path && end[-1] == '/')
+		end--;
+	for (name = end; name > path && name[-1] != '/'; name--)
+		;
+	*len = (int)(end - name);
+	return name;
+}
+
+static enum form form_of(const char *path)
+{
+	int len;
+	const char *name = last_name(path, &len);
+
+	if (len <= 2 && !strncmp(name, "..", (size_t)len))
+		return FORM_ENTRIES;
+	return name[len] ? FORM_DIRECTORY : FORM_NAME;
+}
+
+/* Returns a path that rsync takes neither for an option nor for the name of a host or a daemon. */
+static char *local_path(const char *path)
+{
+	return text("%s%s", *path == '/' ? "" : "./", path);
+}
+
+/* No shell expands a tilde on the node, but rsync starts in root's home directory there. */
+static char *remote_path(const char *path)
+{
+	return *path == '~' && (!path[1] || path[1] == '/') ? text(".%s", path + 1) : local_path(path);
+}
+
+/* Turns "a/b/" into "a/./b/". With --relative, rsync keeps the part after the first "/./". */
+static char *with_marked_name(char *path)
+{
+	const char *name;
+	int len;
+
+	for (char *dot; (dot = strstr(path, "/./"));)
+		memmove(dot, dot + 2, strlen(dot + 2) + 1);
+	name = last_name(path, &len);
+	return text("%.*s./%s", (int)(name - path), path, name);
+}
+
+/* ---- commands ---- */
+
+static void add(struct buffer *argv, const char *word)
+{
+	buffer_add(argv, &word, sizeof(word));
+}
+
+static struct buffer begin_command(void)
+{
+	static const char *const words[] = {
+		"rsync", "--archive", "--hard-links", "--acls", "--xattrs",
+		/* Otherwise rsync 3.5 hangs if it cannot create the first of several hard links. */
+		"--no-inc-recursive",
+		/* Each node labels its own files. Any such rule replaces the default one for system.*. */
+		"--filter=-x security.selinux", "--filter=-x system.*",
+		/* Size and time miss a change within one second. An identical file keeps its inode. */
+		"--checksum", "--secluded-args", "--mkpath", "--rsh=ssi-rsh"};
+	struct buffer argv = {0};
+
+	buffer_add(&argv, words, sizeof(words));
+	return argv;
+}
+
+static const char **end_command(struct buffer *argv, const char *source, const char *destination)
+{
+	add(argv, source);
+	add(argv, destination);
+	add(argv, NULL);
+	return (const char **)argv->data;
+}
+
+/* A directory without a name is copied as DIRECTORY/NODE. */
+const char **get_command(const char *node, const char *source, const char *directory)
+{
+	_free_ char *from = remote_path(source), *to = local_path(directory), *marked = NULL;
+	struct buffer argv = begin_command();
+
+	if (form_of(from) == FORM_DIRECTORY) {
+		add(&argv, "--relative");
+		marked = with_marked_name(from);
+	}
+	return end_command(&argv, text("%s:%s", node, marked ?: from), text("%s/%s/", to, node));
+}
+
+const char **push_command(const struct push *p, const char *node)
+{
+	_free_ char *from = local_path(p->source), *to = remote_path(p->destination);
+	struct buffer argv = begin_command();
+
+	if (form_of(from) == FORM_DIRECTORY) {
+		add(&argv, "--relative");
+	} else if (form_of(from) == FORM_ENTRIES) {
+		add(&argv, "--recursive");
+		add(&argv, "--from0");
+		add(&argv, "--files-from=-");
+	}
+	/* Without the slash, rsync would rename a directory that is empty or a single entry. */
+	return end_command(&argv, form_of(from) == FORM_DIRECTORY ? with_marked_name(from) : text("%s", from),
+			   text("%s:%s%s", node, to, p->directory ? "/" : ""));
+}
+
+/* ---- the source of a push ---- */
+
+/* Returns a file or -errno. The leading slash keeps rsync from taking "#name" for a comment. */
+static int list_entries(const char *path)
+{
+	_close_ int list = memfd_create("entries", MFD_CLOEXEC);
+	DIR *dir = list < 0 ? NULL : opendir(path);
+	const struct dirent *e;
+	int err;
+
+	if (!dir)
+		return -errno;
+	for (errno = 0; (e = readdir(dir)); errno = 0)
+		if (form_of(e->d_name) == FORM_NAME && dprintf(list, "/%s%c", e->d_name, 0) < 0)
+			break;
+	err = -errno;
+	closedir(dir);
+	return err ?: take_fd(list);
+}
+
+int push_prepare(struct push *p, const char *source, const char *destination)
+{
+	struct stat st;
+
+	if (lstat(source, &st) < 0)
+		return -errno;
+	*p = (struct push){source, destination, S_ISDIR(st.st_mode), -1};
+	if (form_of(source) != FORM_ENTRIES)
+		return 0;
+	p->entries = list_entries(source);
+	return p->entries < 0 ? p->entries : 0;
+}
+
+static bool is_same_file(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return !lstat(a, &x) && !lstat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* rsync would replace a file that changes meanwhile, and its writer would continue in the deleted one. */
+bool push_is_in_place(const struct push *p)
+{
+	const struct passwd *root = getpwuid(0);
+	_free_ char *path = remote_path(p->destination);
+	_free_ char *to = text("%s/%s", *path != '/' && root ? root->pw_dir : "", path), *inside = NULL;
+	int len;
+	const char *name = last_name(p->source, &len);
+
+	inside = text("%s/%s", to, form_of(p->source) == FORM_ENTRIES ? "." : name);
+	return is_same_file(p->source, inside) || (!p->directory && is_same_file(p->source, to));
+}

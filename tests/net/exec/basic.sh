@@ -32,13 +32,15 @@ assert test ! -e "$SHARE/forbidden"
 step "binary data in both directions, and files"
 head -c 3000000 /dev/urandom >"$SHARE/data"
 on n1 sh -c 'ssi-rsh -oBatchMode=yes n2 -- "cat | cat" </share/data | cmp - /share/data'
-run 7 on n1 ssi-rsh n2 exit 7
+run 7 on n1 ssi-rsh -tt -p 22 n2 exit 7
 run 0 on n1 netctl push n2,n3 /share/data '/tmp/new dir/a $b'
 run 0 on n1 netctl get n2,n3 '/tmp/new dir/a $b' /share/got
 cmp "$SHARE/data" "$SHARE/got/n3/a \$b"
 mkdir -m 700 "$SHARE/private"
 run 0 on n1 netctl push n2 /share/private/ /tmp/
 assert_eq "$(on n2 stat -c %a /tmp /tmp/private | xargs)" "1777 700"
+run 0 on n1 env -C /share/private netctl push n2 . /tmp
+assert_eq "$(on n2 stat -c %a /tmp)" 1777
 
 step "a rolling operation stops at the first failure, and the same command continues it"
 roll() { on n1 netctl exec all --rolling -- sh -c '[ ! -e /share/$NETSSI_NODE.broken ] && hostname >>/share/order'; }

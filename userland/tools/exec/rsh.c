@@ -17,23 +17,33 @@
 #include "userland/lib/util/version.h"
 #include "userland/tools/exec/agent.h"
 #include "userland/tools/exec/session.h"
+#include "userland/tools/exec/ssh_args.h"
 #include "userland/tools/netctl.h"
 
 #define EXIT_RSH 255 /* as for ssh */
 #define SEE_HELP "see ssi-rsh --help"
 
 static const char usage[] =
-	"Usage: ssi-rsh [-n] [-l root] [-o OPTION]... [root@]NODE [--] COMMAND...\n"
+	"Usage: ssi-rsh [OPTION]... [root@]NODE [--] COMMAND...\n"
 	"       ssi-rsh --list all|up|drained\n"
 	"Run a shell command as root on a node of the netssi cluster. Programs such as\n"
-	"rsync, clush, pdsh and parallel can use ssi-rsh in place of ssh.\n"
+	"Ansible, git, rsync, scp, clush and pdsh can use ssi-rsh in place of ssh.\n"
 	"\n"
 	"  -n            do not read standard input\n"
-	"  -o OPTION     ignored, like -2, -4, -6, -a, -C, -k, -q, -T and -x\n"
+	"  -s            run the subsystem sftp instead of a command\n"
 	"  --list GROUP  print the names of the nodes in a group\n"
 	"  --help, --version\n"
 	"\n"
+	"The options of ssh for keys, transport and terminals are ignored, and those for\n"
+	"other users and for forwarding are refused.\n"
 	"The exit status is that of the command, or 255 after an error. See ssi-rsh(1).\n";
+
+/* Distributions install the server in different directories. */
+static const char sftp_command[] =
+	"exec sh -c 'PATH=/usr/lib/openssh:/usr/libexec/openssh:/usr/lib/ssh:/usr/libexec/ssh:$PATH; "
+	"command -v sftp-server >/dev/null && exec sftp-server; "
+	"echo \"ssi-rsh: $NETSSI_NODE has no sftp-server; install openssh-sftp-server, or use scp -O\" >&2; "
+	"exit 127'";
 
 /* ---- the agent ---- */
 
@@ -103,55 +113,56 @@ static int list(const char *group)
 	return 0;
 }
 
-/* Returns false after printing an error. */
-static bool parse_options(int argc, char **argv, struct session *s, const char **user)
+static int run_command(const struct ssh_args *a, const char *text)
 {
-	int option;
+	const char *command[] = {text, NULL};
+	struct target t = {.node = print_plain(a->node, ""), .argv = command};
+	struct session s = {
+		.targets = &t, .n = 1, .mode = OUTPUT_RAW, .input = !a->no_input, .flags = START_SHELL};
 
-	optind = opterr = 0;
-	while ((option = getopt(argc, argv, "+246aCkl:no:qTx")) != -1) {
-		if (option == '?')
-			return !print_error(EXIT_RSH, SEE_HELP,
-					    "the option -%c is unsupported or lacks its value", optopt);
-		if (option == 'l')
-			*user = optarg;
-		s->input &= option != 'n';
+	/* Programs such as Ansible request a terminal that they do not need. */
+	if (a->terminal && isatty(STDOUT_FILENO))
+		print_error(0, NULL, "-t is ignored, so the command runs without a terminal");
+	session_run(&s);
+	if (t.state != TARGET_EXITED)
+		output_print_failures(&t, 1);
+	return t.state != TARGET_EXITED || (t.truncated && !t.status) ? EXIT_RSH : t.status;
+}
+
+static int run_words(const struct ssh_args *a)
+{
+	struct buffer text = {0};
+	int status;
+
+	for (char **word = a->words; *word; word++) {
+		buffer_add(&text, *word, strlen(*word));
+		buffer_add(&text, word[1] ? " " : "", 1);
 	}
-	return true;
+	if (a->action == SSH_COMMAND)
+		status = run_command(a, text.data);
+	else if (!strcmp(text.data, "sftp"))
+		status = run_command(a, sftp_command);
+	else
+		status = print_error(EXIT_RSH, "omit -s to run a command", "the only subsystem is sftp");
+	buffer_free(&text);
+	return status;
 }
 
 static int run(int argc, char **argv)
 {
-	const char *user = "root", *command[2] = {NULL};
-	struct target t = {.argv = command};
-	struct session s = {.targets = &t, .n = 1, .mode = OUTPUT_RAW, .input = true, .flags = START_SHELL};
-	struct buffer words = {0};
-	char *node;
+	struct ssh_args a;
 
-	if (!parse_options(argc, argv, &s, &user))
-		return EXIT_RSH;
-	argc -= optind;
-	argv += optind;
-	node = argv[0];
-	if (node && !parse_options(argc, argv, &s, &user)) /* ssh also takes options after the host */
-		return EXIT_RSH;
-	if (!node || optind >= argc)
+	if (!ssh_args_parse(&a, argc, argv))
+		return print_error(EXIT_RSH, a.remedy, "%s", a.error);
+	if (a.action == SSH_VERSION)
+		fputs("ssi-rsh " SSI_VERSION "\n", stderr);
+	else if (a.action == SSH_CONFIG && a.node)
+		printf("user root\nhostname %s\n", a.node);
+	else if (!a.node || !*a.words)
 		return print_error(EXIT_RSH, SEE_HELP, "a node and a command are required");
-	if (strchr(node, '@'))
-		user = strsep(&node, "@");
-	if (strcmp(user, "root"))
-		return print_error(EXIT_RSH, "use runuser in the command", "commands run only as root");
-	for (int i = optind; i < argc; i++) {
-		buffer_add(&words, argv[i], strlen(argv[i]));
-		buffer_add(&words, i + 1 < argc ? " " : "", 1);
-	}
-	command[0] = words.data;
-	t.node = print_plain(node, "");
-	session_run(&s);
-	buffer_free(&words);
-	if (t.state != TARGET_EXITED)
-		output_print_failures(&t, 1);
-	return t.state != TARGET_EXITED || (t.truncated && !t.status) ? EXIT_RSH : t.status;
+	else
+		return run_words(&a);
+	return 0;
 }
 
 int main(int argc, char **argv)

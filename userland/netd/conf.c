@@ -189,5 +189,9 @@ int conf_read(struct netd_conf *c, const char *path)
 			return -EINVAL;
 		}
 	}
+	if (ferror(f)) {
+		log_err("%s: %s", path, strerror(errno));
+		return -EIO;
+	}
 	return conf_check(c, path);
 }

@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
 
 static bool is_addr(const char *text)
@@ -44,36 +45,15 @@ static int64_t number(const char *text, int64_t max)
 
 int64_t netctl_seconds(const char *text)
 {
-	static const struct {
-		char unit;
-		int64_t s;
-	} units[] = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
-	size_t len = strlen(text), i;
-	int64_t factor = 1, v;
-	_free_ char *digits = strdup(text);
+	int64_t ms = units_ms(text, 1000);
 
-	if (!digits || !len)
-		return -1;
-	for (i = 0; i < 4; i++) {
-		if (text[len - 1] == units[i].unit) {
-			factor = units[i].s;
-			digits[len - 1] = '\0';
-		}
-	}
-	v = number(digits, INT32_MAX);
-	return v < 0 ? -1 : v * factor;
+	return ms < 0 || ms > INT32_MAX * 86400000LL ? -1 : (ms + 999) / 1000;
 }
 
 int64_t netctl_milliseconds(const char *text)
 {
-	size_t n = strspn(text, "0123456789");
-	_free_ char *digits = strndup(text, n);
-	int64_t ms = -1;
+	int64_t ms = units_ms(text, 0);
 
-	if (digits && !strcmp(text + n, "ms"))
-		ms = number(digits, INT32_MAX);
-	else if (text[n])
-		ms = netctl_seconds(text) * 1000;
 	return ms > 0 && ms <= INT32_MAX ? ms : -1;
 }
 
@@ -394,17 +374,14 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_NUMBER:
 		return number(text, INT64_MAX) >= 0 ? NULL : "specify a whole number";
 	case VALUE_TIME:
-		return netctl_seconds(text) >= 0
-			       ? NULL
-			       : "specify a duration in whole units, such as 90s, 15m, 1h or 7d";
+		return netctl_seconds(text) >= 0 ? NULL : "specify a duration such as 90s, 2.5m, 1h or 7d";
 	case VALUE_PERIOD:
 		return netctl_seconds(text) > 0 ? NULL
-						: "specify a duration of at least 1s in whole units, such as "
-						  "90s, 15m, 1h or 7d";
+						: "specify a duration above 0, such as 90s, 2.5m, 1h or 7d";
 	case VALUE_DOWNTIME:
 		return netctl_milliseconds(text) > 0
 			       ? NULL
-			       : "specify a whole number above 0 with its unit, such as 1500ms, 2s or 1m";
+			       : "specify a duration above 0 with its unit, such as 200ms or 1.5s";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

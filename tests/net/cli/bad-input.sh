@@ -39,8 +39,8 @@ for bytes in 1 31 33; do
 	on n3 sh -c "head -c $bytes /dev/urandom | od -An -v -tx1 | tr -d ' \n' >/tmp/length"
 	bad 2 n3 'netctl token' netctl join 10.77.0.1 --key-file /tmp/length
 done
-bad 2 n1 'duration of at least 1s' netctl token --ttl 0
-bad 2 n1 'duration of at least 1s' netctl token --ttl 0h
+bad 2 n1 'duration above 0' netctl token --ttl 0
+bad 2 n1 'duration above 0' netctl token --ttl 0h
 wait_get n1 nodes length 2
 
 step "join on a node that is already a member"

@@ -13,7 +13,7 @@ step "bad requests"
 fails 125 'can never start' on n1 ssi-run --job --memory 4000T true
 fails 125 'can never start' on n1 ssi-run --job --node n2 --nodes n3 true
 fails 125 'n9: no such node' on n1 ssi-run --job --node n9 true
-fails 125 'followed by K, M, G or T' on n1 ssi-run --job --memory 100 true
+fails 125 '--memory 100: use a' on n1 ssi-run --job --memory 100 true
 fails 125 'require --job' on n1 ssi-run --cpus 1 true
 fails 125 'too long for a job' on n1 ssi-run --job --name "$(printf '%060d' 0)" true
 fails 127 "cannot run 'no-such'" on n1 ssi-run --job no-such

@@ -59,7 +59,7 @@ assert_fails 1 on n1 netctl migrate small n2 --dry-run --max-pause 1ms -j >"$TMP
 assert_match "$(jq -r '.[0].refusals[0].reason' "$TMP/out")" 'exceeds the limit of 1 ms'
 
 step "the limit needs a unit"
-for bad in 200 0ms ms -1s 1.5s 99999999d; do
+for bad in 200 0ms ms -1s 1,5s 99999999d; do
 	assert_fails 2 on n1 netctl migrate small n2 --max-pause=$bad 2>"$TMP/err"
 	assert_match "$(cat "$TMP/err")" 'with its unit, such as'
 done

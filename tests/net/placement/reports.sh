@@ -23,9 +23,11 @@ fails 2 'must not be empty' on n1 netctl rules a --nodes ''
 fails 2 'separated by commas' on n1 netctl rules a --nodes ,
 
 step "bad values are explained"
-fails 2 'whole number.*1500ms' on n1 netctl migrate a n2 --max-pause 1.5s
-fails 2 'whole units' on n1 netctl token --ttl 1.5h
-fails 125 'whole number' on n1 ssi-run --health true --health-interval 1.5s true
+fails 2 'with its unit.*1.5s' on n1 netctl migrate a n2 --max-pause 1.5
+fails 2 'such as 90s' on n1 netctl token --ttl 1,5h
+fails 125 '100ms to 24h' on n1 ssi-run --health true --health-interval 0.05s true
+on n1 netctl set pause_ms '1m 1.5s'
+assert_eq "$(on n1 netctl set pause_ms)" 61500
 fails 2 "bad argument 'file'; specify one of shm" on n1 netctl ipc save file 1 /tmp/saved
 assert_eq "$(on n2 netctl migrate a n1 --dry-run)" "a already runs on n1, so nothing would be migrated"
 

@@ -335,7 +335,8 @@ TEST(NetctlValues, TimesAndSignals)
 	EXPECT_EQ(900, netctl_seconds("15m"));
 	EXPECT_EQ(3600, netctl_seconds("1h"));
 	EXPECT_EQ(7 * 86400, netctl_seconds("7d"));
-	for (const char *bad : {"", "h", "1w", "-1h", "1 h", "1h1m", "99999999999d"})
+	EXPECT_EQ(2, netctl_seconds("1.5s"));
+	for (const char *bad : {"", "h", "1y", "-1h", "1m1h", "99999999999d"})
 		EXPECT_EQ(-1, netctl_seconds(bad)) << bad;
 	EXPECT_EQ(15, netctl_signal_number("TERM"));
 	EXPECT_EQ(15, netctl_signal_number("sigterm"));

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/units.h"
+
 #define MS_MIN 100
 #define MS_MAX (24 * 3600 * 1000)
 
@@ -54,18 +56,9 @@ enum health_kind health_kind(const char *what, int *port, const char **path, con
 
 int health_ms(const char *text)
 {
-	static const struct {
-		const char *unit;
-		long ms;
-	} units[] = {{"", 1000}, {"s", 1000}, {"ms", 1}, {"m", 60000}, {"h", 3600000}};
-	char *end;
-	long n = isdigit((unsigned char)*text) ? strtol(text, &end, 10) : -1;
+	int64_t ms = units_ms(text, 1000);
 
-	for (size_t i = 0; n > 0 && n <= MS_MAX && i < sizeof(units) / sizeof(*units); i++)
-		if (!strcmp(end, units[i].unit))
-			return n * units[i].ms < MS_MIN || n * units[i].ms > MS_MAX ? -1
-										    : (int)(n * units[i].ms);
-	return -1;
+	return ms < MS_MIN || ms > MS_MAX ? -1 : (int)ms;
 }
 
 void health_defaults(struct health_spec *h)

@@ -13,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/trim.h"
+#include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
 
 #define SECRET_MAX 8192
@@ -275,13 +276,23 @@ static int show_setting(struct netctl *c, const char *key)
 	return r;
 }
 
+/* netd takes durations as plain milliseconds, and explains any other value. */
+static json_t *setting_value(const char *key, const char *text)
+{
+	int64_t ms = strcmp(strrchr(key, '_') ?: "", "_ms") ? -1 : units_ms(text, 1);
+
+	return ms < 0 ? json_string(text) : json_sprintf("%lld", (long long)ms);
+}
+
 static int run_set(struct netctl *c)
 {
 	if (!c->arg[0])
 		return list_settings(c);
 	if (!c->arg[1])
 		return show_setting(c, c->arg[0]);
-	return netctl_change(c, "set", json_pack("{s:s, s:s}", "key", c->arg[0], "value", c->arg[1]),
+	return netctl_change(c, "set",
+			     json_pack("{s:s, s:o}", "key", c->arg[0], "value",
+				       setting_value(c->arg[0], c->arg[1])),
 			     "changed:", "key");
 }
 

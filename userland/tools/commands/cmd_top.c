@@ -3,12 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/top_job.h"
 #include "userland/tools/top_screen.h"
@@ -367,7 +369,7 @@ static void run_screen(struct top_sample *before, int interval_ms)
 static int run_top(struct netctl *c)
 {
 	const char *interval = netctl_option(c, "interval");
-	int interval_ms = (int)(interval ? netctl_seconds(interval) : INTERVAL_S) * 1000;
+	int interval_ms = (int)MIN(interval ? units_ms(interval, 1000) : INTERVAL_S * 1000, INT_MAX);
 	json_t *result = NULL, *list;
 	struct top_sample before;
 	int r = netctl_request(c, "status", NULL, NULL, &result);
@@ -382,7 +384,7 @@ static int run_top(struct netctl *c)
 	} else {
 		_free_ char *text = NULL;
 
-		nanosleep(&(struct timespec){.tv_sec = interval_ms / 1000}, NULL);
+		nanosleep(&(struct timespec){interval_ms / 1000, interval_ms % 1000 * 1000000L}, NULL);
 		refresh_view(&before);
 		list = json_pack("[O]", top.view);
 		if (!netctl_json(c, list))

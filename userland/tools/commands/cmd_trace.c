@@ -91,7 +91,7 @@ static int run_trace(struct netctl *c)
 		return r;
 	}
 	if (seconds)
-		json_object_set_new(args, "seconds", json_integer(atoll(seconds)));
+		json_object_set_new(args, "seconds", json_integer(netctl_seconds(seconds)));
 	if (!c->json)
 		fprintf(stderr, "tracing on all nodes%s ...\n", seconds ? "" : "; press Ctrl-C to stop");
 	r = netctl_request(c, "trace", args, print_packet, &result);
@@ -109,6 +109,6 @@ const struct netctl_command cmd_trace = {
 	.args = {{.value = "CLIENT[:PORT]", .kind = VALUE_PEER},
 		 {.value = "VIP:PORT", .kind = VALUE_PORT},
 		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
-	.options = {{"seconds", "N", VALUE_NUMBER, NULL, "stop after N seconds (default: run until Ctrl-C)"}},
+	.options = {{"seconds", "N", VALUE_TIME, NULL, "stop after N seconds (default: run until Ctrl-C)"}},
 	.run = run_trace,
 };

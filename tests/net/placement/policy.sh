@@ -41,6 +41,17 @@ done
 on n2 rm /etc/netssi/probe.d/zbad
 assert_fails 1 on n2 pgrep -xf 'sleep 1000'
 
+step "a probe or hook that run-parts skips is reported"
+for file in probe.d/fans.sh takeover.d/cloud.py; do
+	program n2 /etc/netssi/$file true
+	{ on n2 netctl check -j || :; } | has "$file is not run, because its name has a dot"
+done
+wait_get n1 load '.[1].probe_error | test("fans.sh is not run.*; rename it")' true
+on n2 sh -c 'cd /etc/netssi; rm -r takeover.d; chmod -x probe.d/fans.sh; mv probe.d/fans.sh probe.d/fans'
+wait_get n1 load '.[1].probe_error | test("fans is not run.*chmod")' true
+on n2 mv /etc/netssi/probe.d/fans /etc/netssi/probe.d/fans.disabled
+wait_get n1 load '.[1].probe_error' null
+
 step "the policy gets the samples and chooses for migrate and balance"
 policy "cat >/share/question; $(answer a n3)"
 on n2 netctl migrate a auto --dry-run | has 'a can be migrated to n3'

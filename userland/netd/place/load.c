@@ -18,6 +18,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/run_parts.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/member/member.h"
@@ -209,6 +210,16 @@ static void on_measured(uv_work_t *work, int status)
 	part_done();
 }
 
+/* Returns NULL if all probes have run successfully. */
+static json_t *probe_error(const char *failure)
+{
+	struct skipped_part part;
+
+	if (failure)
+		return json_sprintf("run-parts " PROBES_DIR " %s", failure);
+	return run_parts_skipped(PROBES_DIR, &part) ? json_sprintf("%s; %s", part.text, part.remedy) : NULL;
+}
+
 static void on_probed(void *arg, char *output, const char *failure)
 {
 	json_t *probes = json_object();
@@ -222,8 +233,7 @@ static void on_probed(void *arg, char *output, const char *failure)
 		else if (*line && !failure)
 			failure = "printed a line that is not NAME NUMBER, or too many lines";
 	}
-	load.probed = json_pack("{so so*}", "probes", probes, "probe_error",
-				failure ? json_sprintf("run-parts " PROBES_DIR " %s", failure) : NULL);
+	load.probed = json_pack("{so so*}", "probes", probes, "probe_error", probe_error(failure));
 	part_done();
 }
 

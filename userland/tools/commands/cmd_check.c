@@ -30,6 +30,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/run_parts.h"
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/kernel/tcx.h"
 #include "userland/tools/conf_value.h"
@@ -367,6 +368,14 @@ static void check_tc(json_t *list)
 		if_freenameindex(all);
 }
 
+static void check_programs(json_t *list, const char *what, const char *dir)
+{
+	struct skipped_part part;
+
+	if (run_parts_skipped(dir, &part))
+		add(list, what, "warn", part.text, part.remedy);
+}
+
 static void check_netd(json_t *list)
 {
 	struct jsonline j;
@@ -448,6 +457,8 @@ static int run_check(struct netctl *c)
 	check_log(list);
 	check_firewalld(list);
 	check_tc(list);
+	check_programs(list, "hooks", "/etc/netssi/takeover.d");
+	check_programs(list, "probes", "/etc/netssi/probe.d");
 	check_netd(list);
 	json_array_foreach(list, i, o) failed |= !strcmp(json_string_value(json_object_get(o, "ok")), "fail");
 	if (!netctl_json(c, list))

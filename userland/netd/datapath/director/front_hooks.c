@@ -13,6 +13,7 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "front.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/run_parts.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/paths.h"
 
@@ -71,6 +72,14 @@ static void on_retry(void *arg)
 	front_schedule_update(r->hooks->dp);
 }
 
+static void warn_of_skipped(void)
+{
+	struct skipped_part part;
+
+	if (run_parts_skipped(HOOKS_DIR, &part))
+		log_warn("%s; %s", part.text, part.remedy);
+}
+
 static int spawn(struct run *r, const struct vip *v, uint32_t former)
 {
 	struct datapath *dp = r->hooks->dp;
@@ -107,6 +116,7 @@ static int spawn(struct run *r, const struct vip *v, uint32_t former)
 	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
 	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
+	warn_of_skipped();
 	err = uv_spawn(dp->netd->loop, p, &o);
 	if (err) {
 		uv_close((uv_handle_t *)p, closed);

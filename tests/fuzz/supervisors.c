@@ -37,20 +37,6 @@ static void on_unheard(void *arg, const char *name)
 	fuzz_check(!arg && !name); /* no search for a supervisor is pending */
 }
 
-static struct supervisor *connect_supervisor(struct supervisors *ks, int fd)
-{
-	struct supervisor *k = calloc(1, sizeof(*k));
-
-	k->all = ks;
-	strcpy(k->name, "app");
-	jsonline_init(&k->line, fd);
-	uv_poll_init(ks->netd->loop, &k->poll, fd);
-	k->poll.data = k;
-	uv_poll_start(&k->poll, UV_READABLE, supervisor_readable);
-	ks->list = k;
-	return k;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct supervisor_events events = {on_hello, on_event, on_gone, on_unheard};
@@ -71,14 +57,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uv_fs_event_init(&loop, &ks->dir);
 	ks->dir.data = ks;
 	n_completed = 0;
+	supervisor_add(ks, "app", s.fd);
 	for (int i = 0; i < 3; i++)
-		supervisor_call(i ? ks->list : connect_supervisor(ks, s.fd), json_object(), -1, 100000,
-				on_done, NULL);
-	while (ks->list && fuzz_next(&s)) {
+		supervisor_call(LIST_FIRST(&ks->list), json_object(), -1, 100000, on_done, NULL);
+	while (!LIST_EMPTY(&ks->list) && fuzz_next(&s)) {
 		uv_run(&loop, UV_RUN_NOWAIT);
 		fuzz_drain(&s);
 	}
-	gone = !ks->list;
+	gone = LIST_EMPTY(&ks->list);
 	supervisors_stop(ks); /* pending calls are dropped without a callback */
 	fuzz_check(gone ? n_completed == 3 : n_completed <= 3);
 	fuzz_close(&s);

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <search.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -19,6 +20,7 @@
 #include "userland/lib/util/clock.h"
 
 #define POLL_US	      50000
+#define POLL_JOB_US   100 /* added for each job that a wait for any job polls */
 #define CONTROL_TRIES 600 /* one per POLL_US, while the job is being started or migrated */
 #define NAME_CHARS    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define ID_SIZE	      64
@@ -33,8 +35,8 @@ enum job_state {
 };
 
 struct job {
-	struct job *next;
-	char id[ID_SIZE];
+	char id[ID_SIZE]; /* comes first, because it is the key of `by_id` */
+	struct job *next, *previous;
 	enum job_state state;
 	json_t *attributes;
 	int index, stat;
@@ -43,6 +45,8 @@ struct job {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct job *jobs;
+static void *by_id; /* a search tree of `jobs` */
+static size_t n_jobs;
 static bool active;
 
 static void unlock(int *unused)
@@ -53,10 +57,10 @@ static void unlock(int *unused)
 /* Holds the lock until the end of the scope. */
 #define LOCKED _cleanup_(unlock) int locked = pthread_mutex_lock(&lock)
 
-static void pause_unlocked(void)
+static void pause_unlocked(size_t polled)
 {
 	pthread_mutex_unlock(&lock);
-	usleep(POLL_US);
+	usleep((useconds_t)(POLL_US + polled * POLL_JOB_US));
 	pthread_mutex_lock(&lock);
 }
 
@@ -67,13 +71,16 @@ static int check_session(const void *argument, struct diagnosis d)
 	return argument ? 0 : fail_null(d);
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
 static struct job *find(const char *id)
 {
-	struct job *j = jobs;
+	struct job **found = tfind(id, &by_id, compare_ids);
 
-	while (j && strcmp(j->id, id))
-		j = j->next;
-	return j;
+	return found ? *found : NULL;
 }
 
 static int fail_unknown(const char *id, struct diagnosis d)
@@ -83,11 +90,11 @@ static int fail_unknown(const char *id, struct diagnosis d)
 
 static void dispose(struct job *j)
 {
-	struct job **p = &jobs;
-
-	while (*p != j)
-		p = &(*p)->next;
-	*p = j->next;
+	*(j->previous ? &j->previous->next : &jobs) = j->next;
+	if (j->next)
+		j->next->previous = j->previous;
+	tdelete(j, &by_id, compare_ids);
+	n_jobs--;
 	json_decref(j->attributes);
 	free(j);
 }
@@ -150,7 +157,9 @@ static int get_state(const char *id, int *state, struct diagnosis d)
 	}
 	*state = j ? DRMAA_PS_RUNNING
 		   : DRMAA_PS_UNDETERMINED; /* it may have exited with output left to write */
-	err = ask_netd("jobs", NULL, &list, DRMAA_ERRNO_DRM_COMMUNICATION_FAILURE, d);
+	err = ask_netd("jobs", json_pack("{so}", "job", jsonline_string(id, ID_SIZE)), &list,
+		       DRMAA_ERRNO_DRM_COMMUNICATION_FAILURE, d);
+	/* A netd of release 0.2 lists all jobs. */
 	json_array_foreach(list, i, entry)
 	{
 		if (!strcmp(text_of(entry, "job"), id))
@@ -175,7 +184,7 @@ int drmaa_init(const char *contact, char *error, size_t error_len)
 	if (geteuid())
 		return fail(DIAGNOSIS, DRMAA_ERRNO_AUTH_FAILURE,
 			    "only root can submit jobs; use sudo, and --user in the native specification");
-	err = ask_netd("jobs", NULL, NULL, DRMAA_ERRNO_DRMS_INIT_FAILED, DIAGNOSIS);
+	err = ask_netd("jobs", json_pack("{ss}", "job", ""), NULL, DRMAA_ERRNO_DRMS_INIT_FAILED, DIAGNOSIS);
 	active = !err;
 	return err;
 }
@@ -227,11 +236,16 @@ static int submit(const drmaa_job_template_t *jt, int index, struct diagnosis d)
 	if (!j)
 		return fail_memory(d);
 	*j = (struct job){.next = jobs, .attributes = json_deep_copy(jt->attributes), .index = index};
+	if (jobs)
+		jobs->previous = j;
 	jobs = j;
+	n_jobs++;
 	choose_id(j);
 	if (!*text_of(j->attributes, DRMAA_WD))
 		json_object_set_new(j->attributes, DRMAA_WD, json_string_nocheck(cwd ?: "."));
-	if (!*text_of(j->attributes, DRMAA_REMOTE_COMMAND))
+	if (!tsearch(j, &by_id, compare_ids))
+		err = fail_memory(d);
+	else if (!*text_of(j->attributes, DRMAA_REMOTE_COMMAND))
 		err = fail(d, DRMAA_ERRNO_DENIED_BY_DRM, "the job has no command; set " DRMAA_REMOTE_COMMAND);
 	else if (strcmp(text_of(j->attributes, DRMAA_JS_STATE), DRMAA_SUBMISSION_STATE_HOLD))
 		err = release(j, d);
@@ -363,11 +377,11 @@ int drmaa_run_bulk_jobs(drmaa_job_ids_t **ids, const drmaa_job_template_t *jt, i
 /* ---- Waiting ---- */
 
 /* Waits a little. Returns an error if the time is up or another thread has closed the session. */
-static int keep_waiting(int64_t began_ms, long timeout, struct diagnosis d)
+static int keep_waiting(int64_t began_ms, long timeout, size_t polled, struct diagnosis d)
 {
 	if (timeout >= 0 && (monotonic_ms() - began_ms) / 1000 >= timeout)
 		return fail(d, DRMAA_ERRNO_EXIT_TIMEOUT, "the job has not ended yet");
-	pause_unlocked();
+	pause_unlocked(polled);
 	return check_session("", d);
 }
 
@@ -396,7 +410,8 @@ int drmaa_wait(const char *id, char *id_out, size_t id_out_len, int *stat, long 
 	struct job *j = NULL;
 
 	while (!err && !(err = find_ended(id, &j, DIAGNOSIS)) && !j)
-		err = keep_waiting(began_ms, timeout, DIAGNOSIS);
+		err = keep_waiting(began_ms, timeout, strcmp(id, DRMAA_JOB_IDS_SESSION_ANY) ? 1 : n_jobs,
+				   DIAGNOSIS);
 	if (err)
 		return err;
 	if (id_out)
@@ -438,7 +453,7 @@ int drmaa_synchronize(const char *ids[], long timeout, int dispose_them, char *e
 		if (strcmp(*id, DRMAA_JOB_IDS_SESSION_ALL) && !find(*id))
 			err = fail_unknown(*id, DIAGNOSIS);
 	while (!err && !all_ended(ids))
-		err = keep_waiting(began_ms, timeout, DIAGNOSIS);
+		err = keep_waiting(began_ms, timeout, 1, DIAGNOSIS);
 	for (struct job *j = jobs, *next; j && !err && dispose_them; j = next) {
 		next = j->next;
 		if (is_named(ids, j))

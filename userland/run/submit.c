@@ -6,11 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
 #include "userland/run/app/run.h"
@@ -20,9 +22,10 @@
 #include "userland/run/remote.h"
 #include "userland/run/stdio/relay.h"
 
-#define RETRY_MS   1000
-#define BUSY_US	   100000
-#define BUSY_TRIES 600
+#define RETRY_MS     1000
+#define BUSY_MS	     60000 /* how long a request is repeated while netd has too many clients */
+#define PAUSE_MIN_MS 100
+#define PAUSE_MAX_MS 6400
 
 enum submit_state {
 	SUBMIT_IDLE,
@@ -76,12 +79,17 @@ static json_t *call_once(const char *cmd, json_t *args, int *fd)
 /* Steals `args`, and returns a new reference to the reply or to an error. */
 static json_t *call(const char *cmd, json_t *args, int *fd)
 {
+	const int64_t deadline_ms = monotonic_ms() + BUSY_MS;
 	json_t *answer = call_once(cmd, args, fd);
 
-	/* A workflow may submit more jobs at once than netd accepts clients. */
-	for (int i = 0; i < BUSY_TRIES && json_object_get(answer, "busy"); i++) {
+	/*
+	 * A workflow may submit more jobs at once than netd accepts clients, and all waiting jobs call a
+	 * restarted netd. The pauses are random and grow, so that refusing them does not keep netd busy.
+	 */
+	for (unsigned int ms = PAUSE_MIN_MS; json_object_get(answer, "busy") && monotonic_ms() < deadline_ms;
+	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		json_decref(answer);
-		usleep(BUSY_US);
+		poll(NULL, 0, (int)arc4random_uniform(ms));
 		answer = call_once(cmd, args, fd);
 	}
 	json_decref(args);

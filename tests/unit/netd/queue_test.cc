@@ -2,11 +2,12 @@
 /* Tests the format of the job queue's entries and the order in which jobs start. */
 #include <cstring>
 #include <gtest/gtest.h>
+#include <random>
 #include <string>
 #include <vector>
 
 extern "C" {
-#include "userland/netd/place/queue.h"
+#include "userland/netd/place/backlog.h"
 }
 
 class Queue : public testing::Test {
@@ -39,12 +40,17 @@ class Queue : public testing::Test {
 	/* Returns the job that node 1 may start, followed by the nodes that are open to it. */
 	std::string next()
 	{
+		return next_of(jobs.data(), jobs.size());
+	}
+
+	std::string next_of(const struct queued_job *list, size_t n)
+	{
 		struct plan_node copy[2] = {nodes[0], nodes[1]};
 		struct plan p = {};
 
 		p.nodes = copy;
 		p.n_nodes = 2;
-		const struct queued_job *job = queue_next(&p, jobs.data(), jobs.size(), 1);
+		const struct queued_job *job = queue_next(&p, list, n, 1);
 
 		return job ? std::string(job->name) + (copy[0].closed ? "" : " n1") +
 				       (copy[1].closed ? "" : " n2")
@@ -114,4 +120,76 @@ TEST_F(Queue, Format)
 	EXPECT_STREQ("", read.rules.nodes);
 	EXPECT_STREQ("", read.cmd);
 	EXPECT_FALSE(queue_parse("1 2 3", &read));
+}
+
+static size_t n_examined;
+
+class Backlog : public Queue {
+      protected:
+	struct backlog backlog;
+
+	Backlog()
+	{
+		backlog_init(&backlog);
+	}
+	~Backlog()
+	{
+		backlog_clear(&backlog);
+	}
+
+	std::string indexed_next(bool (*skip)(const struct queued_job *))
+	{
+		struct plan p = {};
+		size_t n;
+
+		p.nodes = nodes;
+		p.n_nodes = 2;
+		struct queued_job *front = backlog_front(&backlog, &p, skip, &n);
+		std::string result = next_of(front, n);
+
+		free(front);
+		return result;
+	}
+};
+
+TEST_F(Backlog, ChoosesLikeTheWholeQueue)
+{
+	std::mt19937 random(1);
+
+	for (uint64_t step = 1; step < 20000; step++) {
+		std::string name = "job" + std::to_string(random() % 8);
+
+		for (size_t i = jobs.size(); i--;)
+			if (name == jobs[i].name)
+				jobs.erase(jobs.begin() + i);
+		if (random() % 2) {
+			struct queued_job &job = add(name.c_str(), 1 + random() % 4, 1 + random() % 2);
+
+			job.order = random() % 8 ? step : random() % step;
+			job.pin = random() % 3;
+			job.node = random() % 8 ? 0 : 1 + random() % 2;
+			backlog_put(&backlog, &job);
+		} else {
+			backlog_remove(&backlog, name.c_str());
+		}
+		nodes[0].closed = random() % 8 == 0;
+		nodes[1].cpus = random() % 16 ? nodes[1].cpus : random() % 5;
+		queue_sort(jobs.data(), jobs.size());
+		ASSERT_EQ(next(), indexed_next([](const struct queued_job *) { return false; })) << step;
+		ASSERT_EQ(jobs.size(), backlog.size);
+	}
+}
+
+TEST_F(Backlog, ExaminesAJobOncePerNode)
+{
+	const auto skip = [](const struct queued_job *) { return ++n_examined > 0; };
+
+	for (uint64_t i = 1; i <= 1000; i++) {
+		add(std::to_string(i).c_str(), 1).order = i;
+		backlog_put(&backlog, &jobs.back());
+		EXPECT_EQ("", indexed_next(skip));
+	}
+	EXPECT_EQ(2000u, n_examined);
+	backlog_rewind(&backlog);
+	EXPECT_EQ("1 n1 n2", indexed_next([](const struct queued_job *) { return false; }));
 }

@@ -8,11 +8,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <search.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -35,9 +37,10 @@ struct supervisor_request {
 };
 
 struct supervisor {
-	struct supervisor *next;
+	/* The socket name, which ends in '@' for a waiting standby. It comes first, as the key of `names`. */
+	char name[APP_NAME_MAX + 1];
+	LIST_ENTRY(supervisor) link;
 	struct supervisors *all;
-	char name[APP_NAME_MAX + 1]; /* socket name; ends in '@' for a waiting standby */
 	struct jsonline line;
 	uv_poll_t poll;
 	json_t *hello; /* NULL until the hello arrives */
@@ -50,7 +53,8 @@ struct supervisors {
 	struct netd *netd;
 	const struct supervisor_events *events;
 	void *arg;
-	struct supervisor *list;
+	LIST_HEAD(, supervisor) list;
+	void *names; /* a search tree, because each waiting job has a supervisor */
 	bool stopping;
 	uv_fs_event_t dir;
 };
@@ -158,18 +162,22 @@ static void parse_status(struct supervisor *k)
 	};
 }
 
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
 struct supervisor *supervisors_find(struct supervisors *ks, const char *name)
 {
-	for (struct supervisor *k = ks->list; k; k = k->next)
-		if (strcmp(k->name, name) == 0)
-			return k->hello ? k : NULL;
-	return NULL;
+	struct supervisor **k = tfind(name, &ks->names, by_name);
+
+	return k && (*k)->hello ? *k : NULL;
 }
 
 void supervisors_each(struct supervisors *ks, struct netd *n, void (*fn)(struct netd *n, const char *name))
 {
-	for (struct supervisor *k = ks->list, *next; k; k = next) {
-		next = k->next;
+	for (struct supervisor *k = LIST_FIRST(&ks->list), *next; k; k = next) {
+		next = LIST_NEXT(k, link);
 		if (k->hello)
 			fn(n, k->name);
 	}
@@ -299,13 +307,11 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 
 static void supervisor_close(struct supervisor *k)
 {
-	struct supervisor **p = &k->all->list;
 	bool spoke = k->hello;
 	int err;
 
-	while (*p != k)
-		p = &(*p)->next;
-	*p = k->next;
+	LIST_REMOVE(k, link);
+	tdelete(k, &k->all->names, by_name);
 	while (k->requests)
 		request_end(k->requests, -ENOTCONN, NULL, NULL);
 	if (spoke)
@@ -403,31 +409,35 @@ static int supervisor_socket(const char *name)
 	return take_fd(fd);
 }
 
-int supervisors_connect(struct supervisors *ks, const char *name)
+/* Takes ownership of `fd`. Returns 0 or -errno. */
+static int supervisor_add(struct supervisors *ks, const char *name, int fd)
 {
-	struct supervisor *k;
-	int fd;
+	struct supervisor *k = calloc(1, sizeof(*k));
 
-	for (k = ks->list; k; k = k->next)
-		if (strcmp(k->name, name) == 0)
-			return 0;
-	fd = supervisor_socket(name);
-	if (fd < 0)
-		return fd;
-	k = calloc(1, sizeof(*k));
-	if (!k) {
+	if (k)
+		snprintf(k->name, sizeof(k->name), "%s", name);
+	if (!k || !tsearch(k, &ks->names, by_name)) {
+		free(k);
 		close(fd);
 		return -ENOMEM;
 	}
 	k->all = ks;
-	snprintf(k->name, sizeof(k->name), "%s", name);
 	jsonline_init(&k->line, fd);
 	uv_poll_init(ks->netd->loop, &k->poll, fd);
 	k->poll.data = k;
 	uv_poll_start(&k->poll, UV_READABLE, supervisor_readable);
-	k->next = ks->list;
-	ks->list = k;
+	LIST_INSERT_HEAD(&ks->list, k, link);
 	return 0;
+}
+
+int supervisors_connect(struct supervisors *ks, const char *name)
+{
+	int fd;
+
+	if (tfind(name, &ks->names, by_name))
+		return 0;
+	fd = supervisor_socket(name);
+	return fd < 0 ? fd : supervisor_add(ks, name, fd);
 }
 
 /* A supervisor renames its socket into place after listen(), so a new entry is ready for connections. */
@@ -481,7 +491,7 @@ void supervisors_stop(struct supervisors *ks)
 	if (!ks)
 		return;
 	ks->stopping = true;
-	for (struct supervisor *k; (k = ks->list);) {
+	for (struct supervisor *k; (k = LIST_FIRST(&ks->list));) {
 		/*
 		 * Run no callbacks. The applications keep running, and the supervisors finish their pending
 		 * requests.

@@ -81,6 +81,8 @@ static const struct member_setting settings[] = {
 	 NULL},
 	{"balance_rest_ms", 0, 86400000, 300000, false,
 	 "how long the balancer leaves an application alone after a migration", NULL},
+	{"queue_max", 1, 45000, 15000, false, "number of waiting jobs at which submissions are refused",
+	 NULL},
 	{"streams", STREAMS_AUTO, STREAMS_STAY, STREAMS_AUTO, false,
 	 "whose localhost a migrated application uses: auto, follow or stay", streams_mode_names},
 };

@@ -112,6 +112,12 @@ void place_choose(struct netd *n, const struct place_query *query)
 	survey_ask(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
 }
 
+void place_close_all(void *arg, struct plan *p)
+{
+	for (size_t i = 0; i < p->n_nodes; i++)
+		p->nodes[i].closed = true;
+}
+
 /* ---- commands ---- */
 
 struct command {

@@ -26,6 +26,8 @@ struct place_query {
  * possibly before this returns, and with PLAN_FULL if netd is shutting down.
  */
 void place_choose(struct netd *n, const struct place_query *query);
+/* An `adjust` function for a query that must not choose a node. The policy is then not asked. */
+void place_close_all(void *arg, struct plan *p);
 
 /* Starts the whole subsystem. */
 int place_start(struct netd *n);

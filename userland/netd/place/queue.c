@@ -37,7 +37,7 @@ bool queue_parse(const char *text, struct queued_job *j)
 	return true;
 }
 
-static int by_order(const void *a, const void *b)
+int queue_compare(const void *a, const void *b)
 {
 	const struct queued_job *x = a, *y = b;
 
@@ -47,11 +47,10 @@ static int by_order(const void *a, const void *b)
 void queue_sort(struct queued_job *jobs, size_t n)
 {
 	if (n)
-		qsort(jobs, n, sizeof(*jobs), by_order);
+		qsort(jobs, n, sizeof(*jobs), queue_compare);
 }
 
-/* True if the job could start on the node once other jobs have exited. */
-static bool could_use(const struct queued_job *job, const struct plan_node *node)
+bool queue_could_use(const struct queued_job *job, const struct plan_node *node)
 {
 	return !node->closed && (!job->pin || job->pin == node->number) && job->rules.cpus <= node->cpus &&
 	       job->rules.memory <= node->memory_total &&
@@ -61,7 +60,7 @@ static bool could_use(const struct queued_job *job, const struct plan_node *node
 static bool has_room(const struct plan *p, const struct queued_job *job)
 {
 	for (const struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		if (could_use(job, node) && node->reserved_cpus + job->rules.cpus <= node->cpus &&
+		if (queue_could_use(job, node) && node->reserved_cpus + job->rules.cpus <= node->cpus &&
 		    node->reserved_memory + job->rules.memory <= node->memory_total)
 			return true;
 	return false;
@@ -70,7 +69,7 @@ static bool has_room(const struct plan *p, const struct queued_job *job)
 static void close_nodes(struct plan *p, const struct queued_job *job, bool usable)
 {
 	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		node->closed |= could_use(job, node) == usable;
+		node->closed |= queue_could_use(job, node) == usable;
 }
 
 const struct queued_job *queue_next(struct plan *p, const struct queued_job *jobs, size_t n, uint32_t owner)

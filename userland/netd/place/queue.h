@@ -26,7 +26,11 @@ struct queued_job {
 size_t queue_format(const struct queued_job *job, char text[QUEUE_TEXT_SIZE]);
 /* Fills in the stored fields. Returns false if `text` is malformed. */
 bool queue_parse(const char *text, struct queued_job *job);
+/* Compares two jobs by their place in the queue, as for qsort(). */
+int queue_compare(const void *a, const void *b);
 void queue_sort(struct queued_job *jobs, size_t n);
+/* Returns true if the job could start on the node once other jobs have exited. */
+bool queue_could_use(const struct queued_job *job, const struct plan_node *node);
 
 /*
  * Returns the first of the sorted jobs that `owner` may start now, or NULL. No job overtakes an earlier one

@@ -28,6 +28,7 @@ hold n3 d waiting
 hold n1 e waiting
 wait_get n2 jobs '[.[] | select(.state == "waiting") | .job] | join(" ")' "d e"
 on n2 netctl jobs -j | same jobs
+assert_eq "$(for job in a e none; do get n1 "jobs $job" '.[].state'; done | xargs)" "running waiting"
 fails 1 'has not started yet' on n2 netctl logs e
 finish b
 job_is d running

@@ -106,13 +106,14 @@ TEST(RunOpts, Jobs)
 	ASSERT_EQ(OPTS_RUN, parse(&other, {"--job", "./no such command"}));
 	EXPECT_EQ(0, strncmp(other.name, "job-", 4));
 	EXPECT_EQ(1, json_integer_value(json_object_get(rules, "cpus")));
-	ASSERT_EQ(OPTS_RUN, parse(&o, {"--job", "--memory=3g", "--nodes", "a,b", "--", "./no such command"}));
+	ASSERT_EQ(OPTS_RUN,
+		  parse(&o, {"--job", "--memory=3.0GiB", "--nodes", "a,b", "--", "./no such command"}));
 	EXPECT_STRNE(other.name, o.name);
 	EXPECT_EQ(3LL << 30, json_integer_value(json_object_get(rules, "memory")));
 	EXPECT_STREQ("a,b", json_string_value(json_object_get(rules, "nodes")));
 	EXPECT_EQ(4, o.n_options);
 	for (const char *bad :
-	     {"--memory=1", "--memory=G", "--memory=-1G", "--memory=1GB", "--memory=9999999999T", "--cpus=0",
+	     {"--memory=1", "--memory=G", "--memory=-1G", "--memory=1Gx", "--memory=9999999999T", "--cpus=0",
 	      "--cpus=1.5", "--node=", "--move=often", "--standby", "--health=true"})
 		EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", bad, "sh"})) << bad;
 }

@@ -24,6 +24,7 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/units.h"
 #include "userland/lib/util/version.h"
 #include "userland/run/image/podman_options.h"
 
@@ -508,7 +509,7 @@ static int number(const char *text, int max)
 	return n > max ? -1 : (int)n;
 }
 
-#define HEALTH_TIMES "use 100ms to 24h, as a whole number with its unit"
+#define HEALTH_TIMES "use a duration from 100ms to 24h, such as 1.5s"
 
 static int set_health(struct health_spec *h, int c, const char *value)
 {
@@ -553,18 +554,6 @@ static int share_option(struct run_opts *o, int c)
 	return 1;
 }
 
-/* Returns the bytes in a size such as 512M, or -1. The unit is required, because schedulers differ in it. */
-static json_int_t size_bytes(const char *text)
-{
-	static const char units[] = "KMGT";
-	size_t digits = strspn(text, "0123456789");
-	const char *unit = text[digits] && !text[digits + 1] ? strchr(units, toupper(text[digits])) : NULL;
-	int shift = unit ? 10 * (int)(unit - units + 1) : 0;
-	json_int_t n = strtoll(text, NULL, 10);
-
-	return unit && digits && n <= INT64_MAX >> shift ? n << shift : -1;
-}
-
 /* Steals `value`. */
 static int set_rule(struct run_opts *o, const char *key, json_t *value)
 {
@@ -596,10 +585,11 @@ static int placement_option(struct run_opts *o, const struct option *option)
 		return n > 0 ? set_rule(o, "cpus", json_integer(n))
 			     : bad_option("--cpus %s: use a whole number from 1 to 65535", optarg);
 	case 'M':
-		n = size_bytes(optarg);
+		n = units_bytes(optarg);
 		return n >= 0 ? set_rule(o, "memory", json_integer(n))
-			      : bad_option("--memory %s: use a whole number followed by K, M, G or T",
-					   optarg);
+			      : bad_option(
+					"--memory %s: use a size with its unit, such as 512M, 1.5GiB or 2GB",
+					optarg);
 	default:
 		return set_rule(o, option->name, json_string(optarg));
 	}

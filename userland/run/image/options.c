@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/image/options.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-
-#define BOM "\xef\xbb\xbf" /* some editors begin a UTF-8 file with this */
+#include "userland/run/base/env_file.h"
 
 static int refuse(const char *name, const char *value, const char *why)
 {
@@ -35,31 +33,6 @@ static bool add_variable(json_t **list, const char *text)
 	if (text[len] || (getenv(text) && asprintf(&own, "%s=%s", text, getenv(text)) >= 0))
 		append(list, json_string_nocheck(own ?: text));
 	return true;
-}
-
-/* An error does not show the line, which may hold a secret. */
-static int read_env_file(struct image_options *o, const char *path)
-{
-	FILE *f = fopen(path, "re");
-	_free_ char *line = NULL;
-	size_t room = 0;
-	int err = 0;
-
-	for (int number = 1; f && !err && getline(&line, &room, f) > 0; number++) {
-		char *text = line + (number == 1 && !strncmp(line, BOM, strlen(BOM)) ? strlen(BOM) : 0);
-
-		text += strspn(text, " \t");
-		text[strcspn(text, "\r\n")] = '\0';
-		if (*text && *text != '#' && !add_variable(&o->env_files, text)) {
-			log_err("--env-file %s: line %d is not NAME=VALUE", path, number);
-			err = -1;
-		}
-	}
-	if (!f || ferror(f))
-		err = refuse("env-file", path, strerror(errno));
-	if (f)
-		fclose(f);
-	return err;
 }
 
 static int add_mount(struct image_options *o, const char *value)
@@ -101,7 +74,7 @@ int image_option(struct image_options *o, const char *name, const char *value)
 	if (!strcmp(name, "env"))
 		return add_variable(&o->env, value) ? 0 : refuse(name, value, "use NAME=VALUE or NAME");
 	if (!strcmp(name, "env-file"))
-		return read_env_file(o, value);
+		return env_file_read(value, o->env_files = o->env_files ?: json_array());
 	if (!strcmp(name, "mount"))
 		return add_mount(o, value);
 	if (!strcmp(name, "pull"))

@@ -23,12 +23,16 @@ static int run_jobs(struct netctl *c)
 		{"COMMAND", "cmd", TABLE_CUT, NULL},
 	};
 
-	return netctl_list(c, "jobs", NULL, columns, N_COLUMNS(columns),
-			   "no jobs; submit one with `ssi-run --job CMD`");
+	if (!c->arg[0])
+		return netctl_list(c, "jobs", NULL, columns, N_COLUMNS(columns),
+				   "no jobs; submit one with `ssi-run --job CMD`");
+	return netctl_list(c, "jobs", json_pack("{ss}", "job", c->arg[0]), columns, N_COLUMNS(columns),
+			   "no job of this name is waiting or running");
 }
 
 const struct netctl_command cmd_jobs = {
 	.name = "jobs",
 	.summary = "list the running jobs, and the waiting ones in the order of the queue",
+	.args = {{.value = "JOB", .kind = VALUE_APP, .optional = true}},
 	.run = run_jobs,
 };

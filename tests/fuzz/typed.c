@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Text that users write: sizes, durations, files of --env-file and the arguments of ssi-rsh. */
+#include <assert.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/util/units.h"
+#include "userland/run/base/env_file.h"
+#include "userland/tools/exec/ssh_args.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_units(const char *text)
+{
+	int64_t ms = units_ms(text, 0);
+
+	assert(units_bytes(text) >= -1 && ms >= -1);
+	assert(ms < 0 || units_ms(text, 1000) == ms);
+}
+
+static void try_env_file(const char *data, size_t size)
+{
+	json_t *list = json_array();
+
+	env_file_parse("file", data, size, list);
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const char *variable = json_string_value(json_array_get(list, i));
+
+		assert(strchr(variable, '=') > variable);
+	}
+	json_decref(list);
+}
+
+static void try_arguments(char *text)
+{
+	char *argv[16] = {"ssi-rsh"};
+	struct ssh_args a;
+	int argc = 1;
+
+	while (text && argc < 15)
+		argv[argc++] = strsep(&text, "\n");
+	if (ssh_args_parse(&a, argc, argv))
+		assert(a.words > argv && a.words <= argv + argc);
+	else
+		assert(*a.error && a.remedy);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	_free_ char *text = strndup((const char *)data, size);
+
+	log_init("typed", LOG_CRIT);
+	try_units(text);
+	try_env_file((const char *)data, size);
+	try_arguments(text);
+	return 0;
+}

@@ -38,6 +38,16 @@ static int pack(const char *archive, const char *dir, const char *images, char e
 	return -EIO;
 }
 
+static int pack_space(const char *images, int i, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	_close_ int fd = safe_path_open(dir, false);
+	int err = fd < 0 ? fd : data_space_put_all(images, i, fd);
+
+	if (err < 0)
+		snprintf(error, CKPT_ERROR_MAX, "cannot list the files in %s: %s", dir, strerror(-err));
+	return err;
+}
+
 int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char archive[PATH_MAX];
@@ -45,7 +55,7 @@ int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_
 
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
 		data_archive(archive, sizeof(archive), images, i);
-		err = pack(archive, dirs[i], images, error);
+		err = pack(archive, dirs[i], images, error) ?: pack_space(images, i, dirs[i], error);
 	}
 	return err;
 }
@@ -62,6 +72,16 @@ static int unpack(const char *archive, int into, const char *dir, char error[CKP
 	return -EIO;
 }
 
+static int unpack_space(const char *images, int i, int into, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	int err = data_space_apply(images, i, into);
+
+	if (err < 0)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot preallocate the files in %s: %s; check the free space", dir, strerror(-err));
+	return err;
+}
+
 int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char archive[PATH_MAX];
@@ -71,7 +91,7 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 		_close_ int copy = data_copy_make(dirs[i]);
 
 		data_archive(archive, sizeof(archive), images, i);
-		err = unpack(archive, copy, dirs[i], error);
+		err = unpack(archive, copy, dirs[i], error) ?: unpack_space(images, i, copy, dirs[i], error);
 	}
 	return err;
 }

@@ -12,7 +12,8 @@
  *     rolled back       undo     puts the old DIR back
  *     before swap       forget   drops the copy
  *   source, migrated    leave    renames DIR to DIR.moved and leaves a dangling symlink to
- *                                "NODE:DIR"; skipped if the inode of DIR has changed
+ *                                "NODE:DIR"; skipped if the inode of DIR has changed; then deletes
+ *                                the record of lib/appfiles/data_departure.h
  *                       forget   drops the DIR.moved of an earlier migration
  *   migrated again      point    updates such symlinks to name the new node
  *   afterwards          remove   deletes what the other steps renamed to DIR.netssi-N; may be slow

@@ -313,7 +313,7 @@ static int put_file(struct data_blocks *b, const char *path, int fd, const struc
 }
 
 /* The program may have replaced the file with a device, and opening one has side effects. */
-static int open_regular(int dir, const char *path)
+int data_open_regular(int dir, const char *path, int flags)
 {
 	_close_ int at = open_below(dir, path, O_PATH);
 	char link[32];
@@ -322,12 +322,12 @@ static int open_regular(int dir, const char *path)
 	if (at < 0 || fstat(at, &st) < 0 || !S_ISREG(st.st_mode))
 		return -1;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", at);
-	return open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return open(link, flags | O_NONBLOCK | O_CLOEXEC);
 }
 
 int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st)
 {
-	_close_ int fd = open_regular(b->dir, path);
+	_close_ int fd = data_open_regular(b->dir, path, O_RDONLY);
 
 	if (fd < 0 || fstat(fd, st) < 0) {
 		*st = (struct stat){};

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_place.c and
- * data_tar.c.
+ * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_place.c,
+ * data_space.c and data_tar.c.
  */
 #ifndef SSI_CKPT_DATA_INT_H
 #define SSI_CKPT_DATA_INT_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 /* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
@@ -65,5 +67,25 @@ int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st);
 int data_blocks_keep(struct data_blocks *b, const char *path);
 int data_blocks_end(struct data_blocks *b);
 int data_blocks_apply(const char *images, int i, int into);
+
+/* Opens the regular file `path` strictly below `dir`, following no symlinks. Returns the fd or -1. */
+int data_open_regular(int dir, const char *path, int flags);
+
+/*
+ * Preallocated space of directory number i, which is open as `dir`. The source lists the files that it sends
+ * with data_space_put() and data_space_end(), or all files with data_space_put_all(). The target calls
+ * data_space_apply() after extracting the archive. The functions return 0 or -errno.
+ */
+#define DATA_SLACK(size) ((64 << 10) + (size) / 100) /* blocks beyond the content that may be metadata */
+struct data_space {
+	const char *images;
+	int i, dir;
+	FILE *out;
+	bool failed;
+};
+void data_space_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated);
+int data_space_end(struct data_space *s);
+int data_space_put_all(const char *images, int i, int dir);
+int data_space_apply(const char *images, int i, int into);
 
 #endif

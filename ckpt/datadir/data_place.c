@@ -30,6 +30,9 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_departure.h"
+#include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/safe_path.h"
@@ -232,10 +235,26 @@ static void swap_back(const char *dir)
 		unlinkat(p.own, EXCHANGED, 0);
 }
 
+/* A program may have started to use a directory during pre-copy, which follows the target's check. */
+static bool is_in_use(char *const *dirs, char error[CKPT_ERROR_MAX])
+{
+	struct data_user user;
+
+	for (; dirs && *dirs; dirs++) {
+		if (image_is_layer(*dirs) || !data_user_find(*dirs, &user))
+			continue;
+		snprintf(error, CKPT_ERROR_MAX, "cannot replace %s: %s", *dirs, user.reason);
+		return true;
+	}
+	return false;
+}
+
 int ckpt_data_swap(char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	int i, err = 0;
 
+	if (is_in_use(dirs, error))
+		return -EBUSY;
 	for (i = 0; dirs && dirs[i] && !err; i++)
 		err = swap_one(dirs[i]);
 	if (!err)
@@ -274,6 +293,7 @@ void ckpt_data_arrived(char *const *dirs)
 		_place_ p;
 		struct stat st;
 
+		data_departure_forget(dirs[i]); /* the record described the copy that has been replaced */
 		if (place_open(&p, dirs[i], false) < 0)
 			continue;
 		if (fstatat(p.own, COPY, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
@@ -285,14 +305,6 @@ void ckpt_data_arrived(char *const *dirs)
 }
 
 /* ---- source node, after the migration ---- */
-
-/* On shared storage, the target has already replaced the directory, so its inode differs. */
-static bool is_same_dir(const char *dir, ino_t inode)
-{
-	struct stat st;
-
-	return lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) && st.st_ino == inode;
-}
 
 static int leave_one(const char *dir, const char *node)
 {
@@ -348,12 +360,34 @@ void ckpt_data_point(char *const *dirs, const char *node)
 			update_link(dirs[i], node);
 }
 
+static int sync_parent(const char *dir)
+{
+	const char *last;
+	_close_ int above = safe_path_above(dir, &last, false);
+	_close_ int fd = openat(above, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 || fsync(fd) < 0 ? -errno : 0;
+}
+
+/* On shared storage, the target has already replaced the directory, so its inode differs. */
+static int leave_durably(const char *dir, ino_t inode, const char *node)
+{
+	struct stat st;
+	int err = lstat(dir, &st) < 0 ? -errno : 0;
+
+	if (!err && S_ISDIR(st.st_mode) && st.st_ino == inode)
+		err = leave_one(dir, node) ?: (image_is_layer(dir) ? 0 : sync_parent(dir));
+	if (!err)
+		data_departure_forget(dir);
+	return err;
+}
+
 int ckpt_data_leave(char *const *dirs, const ino_t *inodes, const char *node)
 {
 	int err = 0;
 
 	for (int i = 0; dirs && dirs[i]; i++)
-		if (is_same_dir(dirs[i], inodes[i]))
-			err = leave_one(dirs[i], node) ?: err;
+		if (inodes[i])
+			err = leave_durably(dirs[i], inodes[i], node) ?: err;
 	return err;
 }

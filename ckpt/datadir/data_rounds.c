@@ -24,6 +24,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
@@ -35,7 +36,7 @@
 
 struct seen {
 	int64_t ctime_ns;
-	uint64_t size, ino;
+	uint64_t size, allocated, ino;
 	uint32_t mode;
 	uint8_t again;	/* ctime is unreliable, so send the file again */
 	uint8_t by_tar; /* source: tar sends it in this iteration */
@@ -109,6 +110,7 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 {
 	struct seen s = {.ctime_ns = ns(&st->st_ctim),
 			 .size = (uint64_t)st->st_size,
+			 .allocated = (uint64_t)st->st_blocks * S_BLKSIZE,
 			 .ino = st->st_ino,
 			 .mode = st->st_mode,
 			 .linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1};
@@ -385,6 +387,17 @@ static int send_blocks(const char *images, const char *base, int i, const char *
 	return b ? data_blocks_end(b) ?: err : err;
 }
 
+static int send_space(const char *images, int i, const char *dir, const struct list *l)
+{
+	_close_ int fd = safe_path_open(dir, false);
+	struct data_space space = {.images = images, .i = i, .dir = fd};
+
+	for (const struct seen *s = l->v; s < l->v + l->n; s++)
+		if (s->by_tar && S_ISREG(s->mode))
+			data_space_put(&space, s->path, s->size, s->allocated);
+	return data_space_end(&space);
+}
+
 static void list_path(char *out, size_t size, const char *images, int i, const char *what)
 {
 	snprintf(out, size, "%s/data-%d.%s", images, i, what);
@@ -484,11 +497,14 @@ static int round_one(const char *images, const char *base, int i, const char *di
 
 	list_path(all, sizeof(all), images, i, "list");
 	err = first ? 0 : load(base, i, &before);
-	err = err ?: scan_directory(dir, &now);
+	/* Events that pre-copy put into the application's fanotify group would block the migration. */
+	if (frozen || data_watch_find(NULL, dir) == DATA_UNWATCHED)
+		err = err ?: scan_directory(dir, &now);
 	if (!err) {
 		mark_mapped(&now, dir);
 		select_changed(&now, &before);
-		err = select_hard_links(&now) ?: send_blocks(images, base, i, dir, first, &now);
+		err = select_hard_links(&now) ?: send_space(images, i, dir, &now);
+		err = err ?: send_blocks(images, base, i, dir, first, &now);
 		err = err ?: write_list(all, &now, true) ?: pack(images, i, dir, frozen, &now, error);
 		err = err ?: save(base, i, &now);
 	}
@@ -600,6 +616,7 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 		err = data_tar_extract(&t, archive);
 		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	}
+	err = err ?: data_space_apply(images, i, copy);
 	if (!err && frozen)
 		err = verify_complete(copy, &l, error);
 	/* Sync now so that the final iteration does not have to wait for this data. */

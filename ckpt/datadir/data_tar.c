@@ -157,6 +157,26 @@ static bool only_changes(int errors, struct data_tar *t)
 	return only;
 }
 
+/*
+ * tar only warns if it cannot set an ACL or an extended attribute. The check before the migration has
+ * reported a file system that lacks the feature, but other causes, such as a size limit, show only here.
+ */
+static bool lost_attribute(int errors, struct data_tar *t)
+{
+	FILE *f = fdopen(dup(errors), "r");
+	bool lost = false;
+
+	if (!f)
+		return false;
+	rewind(f);
+	while (!lost && fgets(t->why, sizeof(t->why), f))
+		lost = strstr(t->why, "Cannot set") && strchr(t->why, '\n') &&
+		       !strstr(t->why, strerrordesc_np(EOPNOTSUPP)) && !strstr(t->why, "'security.");
+	t->why[lost ? strcspn(t->why, "\n") : 0] = '\0';
+	fclose(f);
+	return lost;
+}
+
 static int run(char *const argv[], struct data_tar *t, int in, int out)
 {
 	_close_ int errors = memfd_create("errors", MFD_CLOEXEC),
@@ -167,7 +187,7 @@ static int run(char *const argv[], struct data_tar *t, int in, int out)
 	t->why[0] = '\0';
 	t->changed = r != 0;
 	if (r == 0)
-		return 0;
+		return lost_attribute(errors, t) ? -EIO : 0;
 	if (r < 0) {
 		snprintf(t->why, sizeof(t->why), "%s", strerror(-r));
 		return r;

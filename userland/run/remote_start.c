@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
@@ -215,6 +216,7 @@ void follow_begin(void)
 	if (!run.opts.data_node[0])
 		return;
 	run_say("%s is on %s; starting %s there", run.opts.data[0], run.opts.data_node, run.opts.name);
+	data_dirs_claim_links(run.opts.data, run.opts.name); /* the name may differ from the earlier one */
 	worker.said = on_worker_message;
 	worker.ended = on_worker_exit;
 	err = worker_fork(&worker, migrate_worker,

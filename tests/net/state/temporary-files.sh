@@ -128,3 +128,17 @@ job '!filled.write("content"); filled.close(); removed.close(); os.unlink("/tmp/
 wait $!
 assert_eq "$(on n2 cat /tmp/filled)" content
 on n2 test ! -e /tmp/removed
+
+step "... and does not prevent the restore of a checkpoint on the same node"
+wait_for "the end of the supervisors" 10 no_supervisor n1
+rm "$NETDIR/share/starts" "$NETDIR/share/filled"
+on n2 netctl signal late KILL
+on n1 ssi-run --detach --name saved python3 /share/shell
+job '!filled = open("/tmp/saved", "w")'
+on n1 netctl checkpoint saved /srv/saved &
+wait_for "CRIU's start" 30 test -e "$NETDIR/share/starts"
+job '!filled.write("content"); filled.close()'
+: >"$NETDIR/share/filled"
+wait $!
+on n1 netctl restore /srv/saved
+assert_eq "$(on n1 cat /tmp/saved)" content

@@ -9,8 +9,10 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
 
@@ -94,4 +96,28 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
 	if (d)
 		closedir(d);
 	return taken;
+}
+
+bool data_dirs_link(const char *dir, struct data_link *link)
+{
+	char text[PATH_MAX] = "";
+	struct stat st;
+	int at = 0;
+
+	*link = (struct data_link){0};
+	if (lstat(dir, &st) == 0 && st.st_uid == geteuid() && readlink(dir, text, sizeof(text) - 1) > 0)
+		sscanf(text, "%63[A-Za-z0-9._-]:%n", link->node, &at);
+	if (!at || strcmp(text + at, dir) != 0)
+		return false;
+	lgetxattr(dir, MADE_APP, link->app, sizeof(link->app) - 1);
+	return true;
+}
+
+void data_dirs_claim_links(char *const *dirs, const char *app)
+{
+	struct data_link link;
+
+	for (; dirs && *dirs; dirs++)
+		if (data_dirs_link(*dirs, &link))
+			lsetxattr(*dirs, MADE_APP, app, strlen(app), 0);
 }

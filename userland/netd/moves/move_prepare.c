@@ -84,7 +84,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	free(check);
 }
 
-static void prepare_check(struct netd *n, json_t *request, struct peer_call *call)
+static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct prepare_check *check = malloc(sizeof(*check));
 	const char *app = json_string_value(json_object_get(request, "app"));
@@ -102,6 +102,7 @@ static void prepare_check(struct netd *n, json_t *request, struct peer_call *cal
 		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
 					.files = json_object_get(request, "files"),
 					.desc = json_object_get(request, "desc"),
+					.source = member_name(n->member, from),
 					/* An older supervisor can open files only by their original paths. */
 					.program = home && !supervisor_said(home)->program
 							   ? NULL
@@ -129,7 +130,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		return;
 	}
 	if (dry_run) {
-		prepare_check(n, request, call);
+		prepare_check(n, from, request, call);
 		return;
 	}
 	t = move_target_new(n, app, (uint64_t)id, from, TARGET_AWAITS);

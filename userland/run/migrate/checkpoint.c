@@ -8,8 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ckpt/datadir/data.h"
 #include "ckpt/images/checkpoints.h"
 #include "ckpt/memory/memory.h"
+#include "ckpt/proc/files.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -17,6 +19,24 @@
 static const char *text_of(json_t *o, const char *field)
 {
 	return json_string_value(json_object_get(o, field)) ?: "";
+}
+
+/*
+ * A checkpoint in a data directory would contain itself, and its restore would replace it. `path` need not
+ * exist yet.
+ */
+static bool is_in_data(const char *path)
+{
+	char existing[PATH_MAX], real[PATH_MAX], *slash;
+
+	snprintf(existing, sizeof(existing), "%s", path);
+	while (!realpath(existing, real)) {
+		slash = strrchr(existing, '/');
+		if (!slash)
+			return false;
+		*slash = '\0';
+	}
+	return check_in_data_dirs(ckpt_data_real(run.opts.data), real);
 }
 
 void migrate_place(struct supervisor_request rq, json_t *args, int fd)
@@ -32,6 +52,9 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "try again in a moment",
 				 "the application is being migrated to its data directories on %s",
 				 run.opts.data_node);
+	else if (is_in_data(text_of(args, "dir")))
+		supervisor_error(rq, "choose a directory outside its --data directories",
+				 "%s is in a data directory of the application", text_of(args, "dir"));
 	else if (ckpt_check_dir(text_of(args, "dir"), &number, error) < 0)
 		supervisor_error(
 			rq,
@@ -212,6 +235,11 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;
+	if (is_in_data(text_of(args, "from"))) {
+		migrate_answer_error("move the checkpoint out of that directory",
+				     "the checkpoint is in a data directory that the restore would replace");
+		return;
+	}
 	migration.before = run.state;
 	err = migrate_take_dir(args);
 	if (err < 0) {

@@ -14,9 +14,10 @@
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/home.h"
 #include "userland/run/base/logfile.h"
@@ -53,21 +54,6 @@ void migrate_data_remove(void)
 	}
 	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 		;
-}
-
-/* Replaces the local data directories with symlinks that name `node`, where the application now runs. */
-static void leave_data(const char *node)
-{
-	int err;
-
-	if (!node || !migration.data)
-		return;
-	err = ckpt_data_leave(run.opts.data, migration.data, node);
-	if (err < 0)
-		log_err("%s: cannot mark the data directory %s as migrated: %s", run.opts.name,
-			run.opts.data[0], strerror(-err));
-	ckpt_data_forget(run.opts.data);
-	migrate_data_remove();
 }
 
 /* ---- Discarding the local copy ---- */
@@ -123,7 +109,9 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
 				: NULL); /* NULL: the application does not run on another node */
 	if (away)
-		leave_data(json_string_value(json_object_get(args, "node")));
+		departure_end(json_string_value(json_object_get(args, "node")));
+	else
+		departure_cancel();
 	app_image_release();
 	relay_freeze(false);
 	if (!stays || (!away && run.state != RUN_MOVED)) {
@@ -167,6 +155,7 @@ void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
 	if (node) { /* otherwise the application has exited on the other node */
 		snprintf(run.place, sizeof(run.place), "%s", node);
 		ckpt_data_point(run.opts.data, node);
+		data_dirs_claim_links(run.opts.data, run.opts.name);
 	}
 	relay_stream_app(fd);
 	supervisor_ok(rq, NULL);
@@ -200,6 +189,10 @@ void migrate_ended(void)
 	worker_stop(&migration.mover);
 	worker_stop(&migration.holder);
 	migrate_lazy_stop();
+	if (!migrate_is_written(migration.phase))
+		departure_cancel();
+	else if (run.state != RUN_KILLED) /* the target may run the application, and netd will not say so */
+		departure_end(NULL);
 	if (undo || migration.dirs != DIRS_NONE)
 		space_close(&run.space); /* stop all users of the directories first */
 	if (migration.dirs != DIRS_NONE)

@@ -16,7 +16,9 @@
 #include "ckpt/outside.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
+#include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
@@ -28,6 +30,7 @@
 
 static pid_t *frozen_pids; /* from the worker's "frozen" to its "held" */
 static json_t *cpu;	   /* migrate_cpu() at the freeze */
+static int departure;	   /* result of departure_begin() */
 
 /*
  * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
@@ -41,6 +44,7 @@ void migrate_collect_state(void)
 	ckpt_dump_inspect(&o, frozen_pids);
 	json_decref(cpu);
 	cpu = migrate_cpu();
+	departure = departure_begin();
 }
 
 /* ---- Validating the images ---- */
@@ -81,6 +85,12 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 	if (run.opts.data_node[0] && migration.data && migration.data[0]) {
 		*remedy = "try again";
 		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
+	}
+	if (departure < 0) {
+		*remedy = "the application continues to run; make " DATA_DEPARTURE_DIR " writable";
+		snprintf(error, CKPT_ERROR_MAX, "cannot record that the data directories leave this node: %s",
+			 strerror(-departure));
+		return departure;
 	}
 	*remedy = "the application continues to run; see `netctl migrate --dry-run` for details";
 	err = ckpt_dump_recheck(&o, pids, error);

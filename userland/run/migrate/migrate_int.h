@@ -12,6 +12,7 @@
  *   parent.c        source: validity of the parent images of an incremental dump
  *   dump.c          source: ready and dump, up to the freeze
  *   frozen.c        source: state collected while the application is frozen
+ *   departure.c     source: the record that the data directories are leaving
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
  *   takeover.c      target: the outcome if the worker is killed after `resume`

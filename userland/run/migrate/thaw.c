@@ -14,6 +14,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/migrate/freeze.h"
 #include "userland/run/app/local_tcp.h"
@@ -98,6 +99,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (run.state == RUN_KILLED) {
+		departure_cancel();
 		supervisor_ok(rq, NULL);
 		app_killed_here();
 		return;
@@ -176,6 +178,7 @@ void migrate_thawed(void)
 	}
 	migrate_perf_close();
 	relay_freeze(false);
+	departure_cancel();
 	run.state = RUN_RUNNING;
 	app_signals_release();
 	notice_stayed();

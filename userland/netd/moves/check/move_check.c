@@ -1,38 +1,31 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Checks that this node can run an incoming application: CPU features, addresses, users and directories.
+ * Checks that this node can run an incoming application: CPU features, addresses, users and files.
  * CPU features matter because programs detect them only once, at startup.
  */
 #include "move_check.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_groups.h"
+#include "move_data.h"
 #include "move_kernel.h"
 #include "move_locks.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cpu.h"
-#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/supervisor.h"
-#include "userland/lib/image/layers.h"
 #include "move_image.h"
 
-#define REFUSALS_MAX 64
 /* concurrent checks; a file system may hang, and the same thread pool writes the Raft log */
 #define CHECKS_MAX 8
 
@@ -40,7 +33,7 @@ static int checks; /* checks in progress; event loop thread only */
 
 void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason)
 {
-	if (json_array_size(list) < REFUSALS_MAX)
+	if (json_array_size(list) < MOVE_REFUSALS_MAX)
 		json_array_append_new(list, json_pack("{s:s s:i s:s s:i s:s}", "reason", reason, "fd", -1,
 						      "path", path, "pid", 0, "remedy", remedy));
 }
@@ -140,122 +133,11 @@ static void check_user(json_t *refusals, const char *name, json_t *user)
 		    reason);
 }
 
-/*
- * Returns a process whose working directory is `dir`, or 0. Databases typically use their data directory
- * that way.
- */
-static pid_t process_with_cwd(const struct stat *dir)
-{
-	DIR *d = opendir("/proc");
-	char cwd[32 + NAME_MAX];
-	struct dirent *e;
-	struct stat st;
-	pid_t pid = 0;
-
-	while (d && !pid && (e = readdir(d))) {
-		snprintf(cwd, sizeof(cwd), "/proc/%s/cwd", e->d_name);
-		if (*e->d_name >= '0' && *e->d_name <= '9' && stat(cwd, &st) == 0 &&
-		    st.st_ino == dir->st_ino && st.st_dev == dir->st_dev)
-			pid = (pid_t)atol(e->d_name);
-	}
-	if (d)
-		closedir(d);
-	return pid;
-}
-
-/*
- * Check that the directory can be created. The copy is assembled next to its final location, and missing
- * parents are created. A file system that reports no blocks has no size limit.
- */
-static void check_creatable(json_t *refusals, const char *dir)
-{
-	char above[PATH_MAX], *slash;
-	struct statvfs vfs = {};
-	struct stat st;
-	int err;
-
-	snprintf(above, sizeof(above), "%s", dir);
-	do {
-		slash = strrchr(above, '/');
-		slash[slash == above] = '\0'; /* keep the leading "/" */
-		err = stat(above, &st) < 0 ? errno : 0;
-	} while (err && slash != above);
-	if (!err && !S_ISDIR(st.st_mode))
-		err = ENOTDIR;
-	else if (!err && statvfs(above, &vfs) == 0 && vfs.f_flag & ST_RDONLY)
-		err = EROFS;
-	else if (!err && vfs.f_blocks && !vfs.f_bavail)
-		err = ENOSPC;
-	if (err)
-		move_refuse(refusals, above,
-			    err == ENOSPC  ? "free some space on the target node"
-			    : err == EROFS ? "mount it read-write on the target node"
-					   : "make it a directory that root can write to",
-			    strerror(err));
-}
-
-/* The directory is not here. If it was migrated again, root's symlink NODE:DIR names its next node. */
-static void refuse_missing_data(json_t *refusals, const char *dir)
-{
-	char link[PATH_MAX] = "", node[64], reason[128], remedy[2 * PATH_MAX + 256];
-	struct stat st;
-	int at = 0;
-
-	if (lstat(dir, &st) == 0 && st.st_uid == geteuid() && readlink(dir, link, sizeof(link) - 1) > 0)
-		sscanf(link, "%63[A-Za-z0-9._-]:%n", node, &at);
-	if (!at || strcmp(link + at, dir) != 0) {
-		move_refuse(refusals, dir,
-			    "`ls -l` on the other nodes shows which one has the directory; start the "
-			    "application there",
-			    "the directory does not exist on the target node");
-		return;
-	}
-	snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
-	snprintf(remedy, sizeof(remedy), "start the application on %s, or run `ln -sfn %s %s` and try again",
-		 node, link, dir);
-	move_refuse(refusals, dir, remedy, reason);
-}
-
-/* The incoming directory replaces the existing one, which must therefore be unused. */
-void move_check_data(json_t *refusals, const char *dir, const char *app, bool there)
-{
-	char reason[128 + NAME_MAX], other[NAME_MAX + 1];
-	struct statx sx;
-	struct stat st;
-	pid_t pid = lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) ? process_with_cwd(&st) : 0;
-
-	if (data_dirs_taken(dir, app, other)) {
-		snprintf(reason, sizeof(reason), "application %s uses this directory, or a part of it",
-			 other);
-		move_refuse(refusals, dir, "start one of the two with a different --data directory", reason);
-	} else if (pid) {
-		snprintf(reason, sizeof(reason), "this is the working directory of process %d", (int)pid);
-		move_refuse(
-			refusals, dir,
-			"stop that process or give it another directory: the application needs exclusive use",
-			reason);
-	}
-	if (there && !image_is_layer(dir)) { /* the target creates a new layer */
-		if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-			refuse_missing_data(refusals, dir);
-		else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
-			move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
-		return;
-	}
-	check_creatable(refusals, dir);
-	if (statx(AT_FDCWD, dir, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &sx) == 0 &&
-	    (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
-		move_refuse(refusals, dir,
-			    "unmount it on the target node, or start the application with --data for a "
-			    "subdirectory",
-			    "a --data directory is a mount point on the target node and cannot be replaced");
-}
-
 struct check_job {
 	uv_work_t work;
 	json_t *cpu, *files, *data, *image, *program, *there, *refusals,
 		*notes; /* private copies for the worker thread */
-	char app[APP_NAME_MAX];
+	char app[APP_NAME_MAX], source[64];
 	bool data_there;
 	move_check_fn *done;
 	void *arg;
@@ -265,13 +147,12 @@ static void check_work(uv_work_t *work)
 {
 	struct check_job *job = work->data;
 	const char *path;
-	json_t *file, *dir;
-	size_t i;
+	json_t *file;
 
 	if (job->cpu)
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
-		job->there = move_program_locate(job->program, job->files, job->refusals);
+		job->there = move_program_locate(job->program, job->files, job->refusals, job->notes);
 	move_image_check(job->refusals, job->image);
 	move_locks_skip_leased(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
@@ -292,11 +173,11 @@ static void check_work(uv_work_t *work)
 			move_check_exists(job->refusals, path + 1, file);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
-		else
+		else if (!strchr("#@^", *path)) /* see move_data.h and move_program.h */
 			check_address(job->refusals, path);
 	}
-	json_array_foreach(job->data, i, dir) if (json_is_string(dir))
-		move_check_data(job->refusals, json_string_value(dir), job->app, job->data_there);
+	move_data_check(&(struct move_data){job->data, job->files, job->app, job->source, job->data_there},
+			job->refusals, job->notes);
 }
 
 static void on_check_done(uv_work_t *work, int status)
@@ -358,6 +239,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->data_there = move_follows_data(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s",
 			 json_string_value(json_object_get(needs->desc, "name")) ?: "");
+		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
 		job->refusals = json_array();
 		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)

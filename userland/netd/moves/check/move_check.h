@@ -27,7 +27,8 @@ struct move_needs {
 	 * move_follows_data().
 	 */
 	json_t *desc;
-	json_t *program; /* see move_program_locate() */
+	json_t *program;    /* see move_program_locate() */
+	const char *source; /* the node that the application comes from */
 };
 
 /*
@@ -43,13 +44,9 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
  */
 void move_omit_init(json_t *files);
 
+#define MOVE_REFUSALS_MAX 64
 /* Append a refusal or a note to the list. For use by the individual checks. */
 void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason);
-/*
- * Check a --data directory of `app`. If `there` is true, the directory must already be on this node;
- * otherwise it is about to be copied here.
- */
-void move_check_data(json_t *refusals, const char *dir, const char *app, bool there);
 /*
  * move_check_files.c: check one file, FIFO or UNIX socket from the ckpt_files() list of `app`. `key` is its
  * key in that list.

@@ -15,6 +15,7 @@
 
 #include "move_check.h"
 #include "move_contents.h"
+#include "move_data.h"
 #include "move_locks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -69,15 +70,12 @@ static void remedy_written(const char *path, json_t *file, char *remedy, size_t 
 {
 	const char *known = json_string_value(json_object_get(file, "remedy"));
 	json_int_t cwd = json_integer_value(json_object_get(file, "cwd"));
-	json_t *against = json_array();
 	char dir[PATH_MAX];
 
 	dir_of(path, dir);
 	if (cwd > 0 && cwd < (json_int_t)strlen(dir) && dir[cwd] == '/')
 		dir[cwd] = '\0';
-	if (!known && !data_dirs_shared(dir))
-		move_check_data(against, dir, "", false);
-	if (known || data_dirs_shared(dir) || json_array_size(against))
+	if (known || data_dirs_shared(dir) || !move_data_would_work(dir))
 		snprintf(remedy, size, "%s", known ?: OWN_DIRECTORY);
 	else
 		snprintf(
@@ -85,7 +83,18 @@ static void remedy_written(const char *path, json_t *file, char *remedy, size_t 
 			"the application writes to this file: start it with `ssi-run --data %s`, or put that "
 			"directory on shared storage",
 			dir);
-	json_decref(against);
+}
+
+/* The remedy is worked out only if it will be shown, because that examines every process on the node. */
+static void refuse_file(json_t *refusals, const char *path, json_t *file, const char *reason)
+{
+	char remedy[PATH_MAX + 160] =
+		"install the same packages on both nodes; put files that the application writes on "
+		"shared storage, or pass their directory to ssi-run --data";
+
+	if (json_is_true(json_object_get(file, "grows")) && json_array_size(refusals) < MOVE_REFUSALS_MAX)
+		remedy_written(path, file, remedy, sizeof(remedy));
+	move_refuse(refusals, path, remedy, reason);
 }
 
 /* CRIU opens the file as root, without a permission check, so the owner must match. */
@@ -149,7 +158,8 @@ static bool is_taken(const char *path, json_t *file)
 
 /*
  * True if the application left this file here, or if a checkpoint is being restored and this is the very file
- * that it had. The restore then rewrites its content (see ckpt/files/runfiles_restore.c).
+ * that it had. The restore then rewrites its content (see ckpt/files/runfiles_restore.c). A temporary file
+ * that was still empty during the check is listed as a lock file, and may have been filled before the freeze.
  */
 static bool is_own_runtime_file(const char *app, const char *path, json_t *file, const struct stat *st)
 {
@@ -157,7 +167,8 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 	struct made_mark m;
 
 	if (!json_object_get(file, "made"))
-		return false;
+		return json_is_string(json_array_get(json_object_get(file, "log"), 3)) &&
+		       made_app_is(path, app);
 	return made_app_is(path, app) ||
 	       (json_object_get(file, "ended") &&
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
@@ -188,15 +199,10 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 {
 	json_int_t size = json_integer_value(json_object_get(file, "size"));
 	bool grows = json_is_true(json_object_get(file, "grows"));
-	char reason[160],
-		remedy[PATH_MAX + 160] =
-			"install the same packages on both nodes; put files that the application writes on "
-			"shared storage, or pass their directory to ssi-run --data";
+	char reason[160], remedy[PATH_MAX + 160];
 
-	if (grows)
-		remedy_written(path, file, remedy, sizeof(remedy));
 	if (size < 0 ? !S_ISDIR(st->st_mode) : !S_ISREG(st->st_mode)) {
-		move_refuse(refusals, path, remedy, "the file has a different type on the target node");
+		refuse_file(refusals, path, file, "the file has a different type on the target node");
 	} else if (is_own_runtime_file(app, path, file, st)) {
 		check_locks(refusals, path, file);
 	} else if (size >= 0 && is_taken(path, file)) {
@@ -208,9 +214,9 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 	} else if (size >= 0 && (grows ? st->st_size < size : st->st_size != size)) {
 		snprintf(reason, sizeof(reason), "the file differs on the target node: %lld bytes, not %lld",
 			 (long long)st->st_size, (long long)size);
-		move_refuse(refusals, path, remedy, reason);
+		refuse_file(refusals, path, file, reason);
 	} else if (grows && size > 0 && !is_same_file(file, st)) {
-		move_refuse(refusals, path, remedy,
+		refuse_file(refusals, path, file,
 			    "a file that the application writes differs on the target node");
 	} else {
 		check_owner(refusals, path, file, st);
@@ -220,10 +226,7 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 
 static void check_file(json_t *refusals, json_t *files, const char *app, const char *path, json_t *file)
 {
-	char reason[160],
-		remedy[PATH_MAX + 160] =
-			"install the same packages on both nodes; put files that the application writes on "
-			"shared storage, or pass their directory to ssi-run --data";
+	char reason[160];
 	struct statx fresh;
 	struct stat st;
 	int err;
@@ -234,11 +237,9 @@ static void check_file(json_t *refusals, json_t *files, const char *app, const c
 	if (!err) {
 		check_existing_file(refusals, app, path, file, &st);
 	} else if (err != ENOENT || !can_be_made(files, path, file)) {
-		if (json_is_true(json_object_get(file, "grows")))
-			remedy_written(path, file, remedy, sizeof(remedy));
 		snprintf(reason, sizeof(reason),
 			 "a file that the application uses is missing on the target node: %s", strerror(err));
-		move_refuse(refusals, path, remedy, reason);
+		refuse_file(refusals, path, file, reason);
 	}
 }
 

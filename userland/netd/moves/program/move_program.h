@@ -85,9 +85,10 @@ void move_program_release(char out[PROGRAM_RELEASE]);
 
 /*
  * Runs in a worker thread. Returns the reply shown above: each file's path on this node, and which files
- * must be sent. Blockers are added to `refusals`. Files covered by the reply are removed from `files`.
+ * must be sent. Blockers are added to `refusals`. Files covered by the reply are removed from `files`, in
+ * which a key "^PATH" names the executable of a process.
  */
-json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals);
+json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, json_t *notes);
 /* Receive the "program-files" stream. Closes `fd`. */
 void move_program_receive(void *netd, uint32_t from, json_t *hello, int fd);
 

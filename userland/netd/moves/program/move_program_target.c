@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -64,7 +65,21 @@ static void drop_from_checks(json_t *files, const char *name)
 		json_object_del(files, name);
 }
 
-json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals)
+/* The kernel derives /proc/self/exe from the file that is mapped, and that file cannot have the old path. */
+static void note_executable(json_t *notes, json_t *files, const char *path, const char *place)
+{
+	char key[1 + PATH_MAX];
+
+	snprintf(key, sizeof(key), "^%s", path);
+	if (json_object_get(files, key) && strcmp(place, path) != 0)
+		move_refuse(notes, path,
+			    "if the program restarts itself or finds its files through that path, restart it "
+			    "after the migration",
+			    "the target node has another version of this executable, or none, so "
+			    "/proc/self/exe will name a copy in " NETD_FILES_DIR);
+}
+
+json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, json_t *notes)
 {
 	json_t *there = json_array(), *send = json_array(), *file, *place;
 	char why[FILE_STORE_ERROR], remedy[FILE_STORE_ERROR], stored[PATH_MAX];
@@ -85,6 +100,7 @@ json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals)
 				: json_null();
 		json_array_append_new(there, place);
 		if (json_is_string(place)) {
+			note_executable(notes, files, path, json_string_value(place));
 			drop_from_checks(files, path);
 			runs_there |= strcmp(json_string_value(place), path) != 0;
 			if (file_store_path(NETD_FILES_DIR, digest, path, stored) == 0)

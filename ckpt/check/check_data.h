@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Examines the content of the data directories before a migration or a checkpoint. */
+#ifndef SSI_CKPT_CHECK_DATA_H
+#define SSI_CKPT_CHECK_DATA_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+/*
+ * Extends the reply to a `check` request. `data` has the directories as the application names them, or is
+ * NULL. "refusals" and "notes" receive what a copy would lose, and "size" receives "data_files" and
+ * "data_bytes". "files" receives these requirements on the target:
+ *
+ *   "#DIR"   {"bytes","inodes","xattrs","acls"}  the space and the file system features that DIR needs
+ *   "@PATH"  {"link"}                            a directory outside DIR that a symlink leads to
+ */
+void ckpt_check_data(const pid_t *pids, char *const *data, bool checkpoint, json_t *reply);
+
+#endif

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/appfiles/data_users.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fanotify.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+
+#define LINK_SIZE 96 /* for a path below /proc/PID */
+
+typedef bool number_fn(void *arg, pid_t pid, int number);
+
+/* Calls fn for each numeric entry of a directory, until fn returns true. */
+static bool any_number(const char *path, number_fn *fn, void *arg, pid_t pid)
+{
+	DIR *d = opendir(path);
+	struct dirent *e;
+	bool found = false;
+
+	while (d && !found && (e = readdir(d)))
+		found = *e->d_name >= '0' && *e->d_name <= '9' && fn(arg, pid, atoi(e->d_name));
+	if (d)
+		closedir(d);
+	return found;
+}
+
+static bool any_fd(pid_t pid, number_fn *fn, void *arg)
+{
+	char path[LINK_SIZE];
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+	return any_number(path, fn, arg, pid);
+}
+
+static struct procfs open_fdinfo(pid_t pid, int fd)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "fdinfo/%d", fd);
+	return procfs_open(pid, name);
+}
+
+/* ---- users ---- */
+
+struct search {
+	struct statx dir;
+	struct data_user *user;
+};
+
+/* Cached attributes suffice, and an unreachable file server does not block the call. */
+static int stat_cached(const char *path, int flags, struct statx *sx)
+{
+	return statx(AT_FDCWD, path, flags | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, sx);
+}
+
+/* Returns true if `dir` is one of the components of `path` after its first `skip` characters. */
+static bool leads_through(const struct statx *dir, char *path, size_t skip)
+{
+	struct statx sx;
+
+	for (char *slash; (slash = strrchr(path + skip, '/')); *slash = '\0')
+		if (stat_cached(path, 0, &sx) == 0 && sx.stx_ino == dir->stx_ino &&
+		    sx.stx_dev_major == dir->stx_dev_major && sx.stx_dev_minor == dir->stx_dev_minor)
+			return true;
+	return false;
+}
+
+/* A container has the directory under another path, which is valid only below the root of its processes. */
+static bool is_inside(const struct search *s, pid_t pid, const char *name)
+{
+	char path[LINK_SIZE + PATH_MAX];
+	size_t root = (size_t)snprintf(path, sizeof(path), "/proc/%d/root", pid);
+
+	snprintf(path + root, sizeof(path) - root, "%s", name);
+	if (leads_through(&s->dir, path, root))
+		return true;
+	snprintf(path, sizeof(path), "%s", name); /* after chroot(), the name is relative to our root */
+	return leads_through(&s->dir, path, 0);
+}
+
+static bool read_path(const char *link, char name[PATH_MAX])
+{
+	ssize_t n = readlink(link, name, PATH_MAX - 1);
+
+	name[n > 0 ? n : 0] = '\0';
+	return *name == '/' && strncmp(name, "/dev/", 5) != 0;
+}
+
+/* A program that keeps a directory open can create files in it. */
+static bool may_write(const char *link, pid_t pid, int fd)
+{
+	_procfs_ struct procfs info = open_fdinfo(pid, fd);
+	unsigned int flags;
+	struct statx sx;
+
+	while (procfs_next_line(&info))
+		if (strncmp(info.line, "lock:", 5) == 0 ||
+		    (sscanf(info.line, "flags: %o", &flags) == 1 && flags & O_ACCMODE))
+			return true;
+	return stat_cached(link, 0, &sx) == 0 && S_ISDIR(sx.stx_mode);
+}
+
+static bool fd_uses(void *search, pid_t pid, int fd)
+{
+	char link[LINK_SIZE], name[PATH_MAX];
+
+	snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, fd);
+	return read_path(link, name) && may_write(link, pid, fd) && is_inside(search, pid, name);
+}
+
+static bool mapping_uses(const struct search *s, pid_t pid)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map))
+		if (procfs_map_writes_file(&map) && *map.path == '/' && is_inside(s, pid, map.path))
+			return true;
+	return false;
+}
+
+static bool process_uses(void *search, pid_t unused, int pid)
+{
+	char link[LINK_SIZE], cwd[PATH_MAX];
+	struct search *s = search;
+
+	(void)unused;
+	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
+	if (read_path(link, cwd) && is_inside(s, pid, cwd))
+		snprintf(s->user->reason, sizeof(s->user->reason),
+			 "this is the working directory of process %d (%.16s)", pid, procfs_stat(pid).comm);
+	else if (any_fd(pid, fd_uses, s) || mapping_uses(s, pid))
+		snprintf(s->user->reason, sizeof(s->user->reason),
+			 "process %d (%.16s) uses files in this directory", pid, procfs_stat(pid).comm);
+	else
+		return false;
+	return true;
+}
+
+bool data_user_find(const char *dir, struct data_user *user)
+{
+	struct search s = {.user = user};
+
+	return stat_cached(dir, AT_SYMLINK_NOFOLLOW, &s.dir) == 0 && S_ISDIR(s.dir.stx_mode) &&
+	       any_number("/proc", process_uses, &s, 0);
+}
+
+/* ---- fanotify marks ---- */
+
+struct marks {
+	unsigned int device; /* of the directory, in the encoding of fdinfo */
+	unsigned int mask;   /* the events of all marks on that device */
+};
+
+static unsigned int device_of_mount(pid_t pid, uint64_t id)
+{
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
+
+	while (procfs_next_mount(&mounts, &mount))
+		if ((uint64_t)mount.id == id)
+			return mount.device;
+	return 0;
+}
+
+static unsigned int hex_field(const char *line, const char *key)
+{
+	const char *at = strstr(line, key);
+
+	return at ? (unsigned int)strtoul(at + strlen(key), NULL, 16) : 0;
+}
+
+static bool add_group(void *marks, pid_t pid, int fd)
+{
+	char link[LINK_SIZE], name[32] = "";
+	_procfs_ struct procfs info = {0};
+	struct marks *m = marks;
+
+	snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, fd);
+	if (readlink(link, name, sizeof(name) - 1) < 0 || strcmp(name, "anon_inode:[fanotify]") != 0)
+		return false;
+	info = open_fdinfo(pid, fd);
+	while (procfs_next_line(&info)) {
+		unsigned int mount = hex_field(info.line, "fanotify mnt_id:");
+
+		if ((mount ? device_of_mount(pid, mount) : hex_field(info.line, " sdev:")) == m->device)
+			m->mask |= hex_field(info.line, " mask:");
+	}
+	return false;
+}
+
+static bool add_process(void *marks, pid_t unused, int pid)
+{
+	(void)unused;
+	return any_fd(pid, add_group, marks);
+}
+
+enum data_watch data_watch_find(const pid_t *pids, const char *dir)
+{
+	struct marks m = {0};
+	struct statx sx;
+
+	if (statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &sx) < 0)
+		return DATA_UNWATCHED;
+	m.device = device_of_mount(0, sx.stx_mnt_id);
+	if (!pids)
+		any_number("/proc", add_process, &m, 0);
+	for (; pids && *pids; pids++)
+		add_process(&m, 0, *pids);
+	if (m.mask & (FAN_OPEN_PERM | FAN_ACCESS_PERM))
+		return DATA_READS_GUARDED;
+	return m.mask & (FAN_OPEN | FAN_ACCESS | FAN_CLOSE_NOWRITE) ? DATA_READS_REPORTED : DATA_UNWATCHED;
+}

@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "move_data.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
+
+#include "move_check.h"
+#include "userland/lib/appfiles/data_departure.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/proto/supervisor.h"
+
+#define MB	       (1 << 20)
+#define STAGING_INODES 2 /* DIR.netssi and the mark of the swap */
+
+/* ---- the file system ---- */
+
+/* The nearest existing ancestor of a directory. The copy is assembled there, next to its final location. */
+struct parent {
+	char path[PATH_MAX];
+	struct stat st;
+	int err;
+};
+
+static void find_parent(const char *dir, struct parent *p)
+{
+	char *slash;
+
+	snprintf(p->path, sizeof(p->path), "%s", dir);
+	do {
+		slash = strrchr(p->path, '/');
+		slash[slash == p->path] = '\0'; /* keep the leading "/" */
+		p->err = stat(p->path, &p->st) < 0 ? errno : 0;
+	} while (p->err && slash != p->path);
+}
+
+/* A file system that reports no blocks has no size limit. */
+static bool check_writable(json_t *refusals, const struct parent *p)
+{
+	struct statvfs fs = {};
+	int err = p->err;
+
+	if (!err && !S_ISDIR(p->st.st_mode))
+		err = ENOTDIR;
+	else if (!err && statvfs(p->path, &fs) == 0 && fs.f_flag & ST_RDONLY)
+		err = EROFS;
+	else if (!err && fs.f_blocks && !fs.f_bavail)
+		err = ENOSPC;
+	if (err)
+		move_refuse(refusals, p->path,
+			    err == ENOSPC  ? "free some space on the target node"
+			    : err == EROFS ? "mount it read-write on the target node"
+					   : "make it a directory that root can write to",
+			    strerror(err));
+	return !err;
+}
+
+static const char *dir_at(const struct move_data *d, size_t i)
+{
+	const char *dir = json_string_value(json_array_get(d->dirs, i));
+
+	return dir && *dir == '/' ? dir : NULL;
+}
+
+/* An older supervisor reports nothing. */
+static json_t *needs_of(const struct move_data *d, const char *dir, const char *what)
+{
+	char key[1 + PATH_MAX];
+
+	snprintf(key, sizeof(key), "#%s", dir);
+	return json_object_get(json_object_get(d->files, key), what);
+}
+
+/* Adds up the needs of the first `n` directories, as far as they share a file system with `p`. */
+static uint64_t total_on(const struct move_data *d, size_t n, const struct parent *p, const char *what)
+{
+	struct parent other;
+	uint64_t sum = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (!dir_at(d, i))
+			continue;
+		find_parent(dir_at(d, i), &other);
+		if (!other.err && other.st.st_dev == p->st.st_dev)
+			sum += (uint64_t)json_integer_value(needs_of(d, dir_at(d, i), what));
+	}
+	return sum;
+}
+
+/* The old content is removed only after the migration, so its space does not count as free. */
+static void check_space(const struct move_data *d, size_t i, const struct parent *p, json_t *refusals)
+{
+	uint64_t bytes = total_on(d, i + 1, p, "bytes"), inodes = total_on(d, i + 1, p, "inodes");
+	const char *what = image_is_layer(dir_at(d, i)) ? "the image's writable layer"
+							: "the application's data";
+	struct statvfs fs;
+	char reason[192];
+
+	if (statvfs(p->path, &fs) < 0)
+		return;
+	if (fs.f_blocks && bytes > (uint64_t)fs.f_bavail * fs.f_frsize)
+		snprintf(reason, sizeof(reason), "%s needs %.1f MB, but this file system has %.1f MB free",
+			 what, (double)bytes / MB, (double)fs.f_bavail * (double)fs.f_frsize / MB);
+	else if (fs.f_files && inodes + STAGING_INODES > fs.f_favail)
+		snprintf(reason, sizeof(reason), "%s needs %llu inodes, but this file system has %llu free",
+			 what, (unsigned long long)inodes + STAGING_INODES, (unsigned long long)fs.f_favail);
+	else
+		return;
+	move_refuse(refusals, p->path, "free some space on the target node, or choose another node", reason);
+}
+
+static bool lacks(const struct parent *p, const char *attribute)
+{
+	return getxattr(p->path, attribute, NULL, 0) < 0 && errno == EOPNOTSUPP;
+}
+
+static void check_features(const struct move_data *d, const char *dir, const struct parent *p, json_t *notes)
+{
+	static const char remedy[] = "put the directory on a file system such as ext4 or XFS on all nodes";
+
+	if (json_is_true(needs_of(d, dir, "acls")) && lacks(p, "system.posix_acl_access"))
+		move_refuse(notes, dir, remedy, "ACLs are lost, because the target's file system lacks them");
+	if (json_is_true(needs_of(d, dir, "xattrs")) && lacks(p, "user.netssi"))
+		move_refuse(notes, dir, remedy,
+			    "extended attributes are lost, because the target's file system lacks them");
+}
+
+/* ---- the existing directory ---- */
+
+static void check_unused(json_t *refusals, const char *dir, const char *app)
+{
+	char reason[128 + NAME_MAX], other[NAME_MAX + 1];
+	struct data_user user;
+
+	if (data_dirs_taken(dir, app, other)) {
+		snprintf(reason, sizeof(reason), "application %s uses this directory, or a part of it",
+			 other);
+		move_refuse(refusals, dir, "start one of the two with a different --data directory", reason);
+	} else if (data_user_find(dir, &user)) {
+		move_refuse(refusals, dir, DATA_USER_REMEDY, user.reason);
+	}
+}
+
+static void check_not_mounted(json_t *refusals, const char *dir)
+{
+	struct statx sx;
+
+	if (statx(AT_FDCWD, dir, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &sx) == 0 &&
+	    (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+		move_refuse(refusals, dir,
+			    "unmount it on the target node, or start the application with --data for a "
+			    "subdirectory",
+			    "a --data directory is a mount point on the target node and cannot be replaced");
+}
+
+/*
+ * If another application's link were replaced, the next start of that application on this node would open
+ * the incoming data. A link to the source leads to the incoming data under any name.
+ */
+static void check_link_owner(const struct move_data *d, const char *dir, json_t *refusals)
+{
+	char reason[128 + NAME_MAX];
+	struct data_link link;
+
+	if (!data_dirs_link(dir, &link) || !*link.app || strcmp(link.app, d->app) == 0 ||
+	    strcmp(link.node, d->source) == 0)
+		return;
+	snprintf(reason, sizeof(reason), "application %s finds its own data on %s through this link",
+		 link.app, link.node);
+	move_refuse(refusals, dir,
+		    "choose another node, or remove the link if that application will not be started on the "
+		    "target node again",
+		    reason);
+}
+
+/* If the directory was migrated again, its link names the next node. */
+static void refuse_missing(json_t *refusals, const char *dir)
+{
+	char reason[128], remedy[2 * PATH_MAX + 256];
+	struct data_link link;
+
+	if (!data_dirs_link(dir, &link)) {
+		move_refuse(refusals, dir,
+			    "`ls -l` on the other nodes shows which one has the directory; start the "
+			    "application there",
+			    "the directory does not exist on the target node");
+		return;
+	}
+	snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", link.node);
+	snprintf(remedy, sizeof(remedy),
+		 "start the application on %s, or run `ln -sfn %s:%s %s` and try again", link.node, link.node,
+		 dir, dir);
+	move_refuse(refusals, dir, remedy, reason);
+}
+
+static void check_current(json_t *refusals, const char *dir)
+{
+	struct data_departure departure;
+	struct stat st;
+
+	if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
+		refuse_missing(refusals, dir);
+	else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
+		move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
+	else if (data_departure_pending(dir, &departure))
+		move_refuse(refusals, dir, departure.remedy, departure.reason);
+}
+
+static void check_linked_directories(json_t *refusals, json_t *files)
+{
+	char reason[PATH_MAX + 128];
+	const char *key;
+	json_t *entry;
+	struct stat st;
+
+	json_object_foreach(files, key, entry)
+	{
+		if (*key != '@' || (stat(key + 1, &st) == 0 && S_ISDIR(st.st_mode)))
+			continue;
+		snprintf(reason, sizeof(reason),
+			 "the symbolic link %s leads to this directory, which is missing on the target node",
+			 json_string_value(json_object_get(entry, "link")) ?: "?");
+		move_refuse(refusals, key + 1,
+			    "also pass it to ssi-run --data, or provide it on the target node", reason);
+	}
+}
+
+/* ---- entry points ---- */
+
+void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
+{
+	struct parent p;
+
+	for (size_t i = 0; i < json_array_size(d->dirs); i++) {
+		const char *dir = dir_at(d, i);
+
+		if (!dir)
+			continue;
+		check_unused(refusals, dir, d->app);
+		if (d->there && !image_is_layer(dir)) { /* the target creates a new layer */
+			check_current(refusals, dir);
+			continue;
+		}
+		find_parent(dir, &p);
+		if (check_writable(refusals, &p))
+			check_space(d, i, &p, refusals);
+		check_features(d, dir, &p, notes);
+		check_not_mounted(refusals, dir);
+		check_link_owner(d, dir, refusals);
+	}
+	check_linked_directories(refusals, d->files);
+}
+
+bool move_data_would_work(const char *dir)
+{
+	json_t *refusals = json_array();
+	struct parent p;
+	bool works;
+
+	find_parent(dir, &p);
+	check_unused(refusals, dir, "");
+	check_writable(refusals, &p);
+	check_not_mounted(refusals, dir);
+	works = !json_array_size(refusals);
+	json_decref(refusals);
+	return works;
+}
+
+void move_data_stayed(json_t *dirs)
+{
+	json_t *dir;
+	size_t i;
+
+	json_array_foreach(dirs, i, dir) if (json_is_string(dir))
+		data_departure_forget(json_string_value(dir));
+}

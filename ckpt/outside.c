@@ -31,6 +31,9 @@
 #define CLOCK_SLACK_MS 100 /* allowance for clock skew between nodes */
 #define CLOCK_AHEAD_MS 500 /* margin until the resume; setting thousands of TCP clocks is slow */
 
+#define RECONNECT	 "clients whose connections are reset must connect again"
+#define RESTART_IF_STUCK "restart the application if it does not recover"
+
 static struct peers *node_sockets; /* listed during the freeze; NULL once inspected */
 static json_t *late_peers;	   /* refusals for connections made since the check; NULL until inspected */
 static json_t *relayed_conns;	   /* connections whose packets can be relayed */
@@ -152,7 +155,7 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
 			"runs elsewhere",
-			lost);
+			lost, "migrate the application back if they need to");
 	if (err || (ckpt_options_save(all, o->dir) == 0 && ckpt_queues_save(all, o->dir, o->accepts) == 0))
 		return err;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
@@ -195,7 +198,7 @@ void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids)
 		return;
 	fast = FAST_SILENCED;
 	if (fastpath_silence(pids, o->dir, error) < 0) /* only if a process has been killed */
-		o->lost(error, 0);
+		o->lost(error, 0, RECONNECT);
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
@@ -211,7 +214,7 @@ static void unblock_loopback(const struct ckpt_outside *o, const pid_t *pids)
 	err = waiting ? ckpt_inner_reconnect(waiting) : 0;
 	if (err < 0)
 		o->lost("a connection from the application to itself was lost while waiting for accept()",
-			err);
+			err, RESTART_IF_STUCK);
 }
 
 void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
@@ -224,10 +227,10 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 	ckpt_queues_drop(true);
 	unblock_loopback(o, pids);
 	if (socket_state_undo(pids, o->dir) < 0)
-		o->lost("pending errors of UDP sockets were lost", 0);
+		o->lost("pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
 	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_run(pids, 0, error) >= 0)
 		return;
-	o->lost(error, 0);
+	o->lost(error, 0, RECONNECT);
 	ckpt_repair_off(pids);
 }
 
@@ -270,7 +273,11 @@ int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const st
 
 void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all)
 {
-	ckpt_options_load(all, pids, o->dir);
+	char error[CKPT_ERROR_MAX];
+	int err = ckpt_options_load(all, pids, o->dir, error);
+
+	if (err < 0)
+		o->lost(error, err, "give this node the kernel features and network settings of the source");
 	caught_up_ms = 0;
 	fds_in_flight = o->tcp == CKPT_TCP_IMAGES && passed_any(all);
 	if (o->tcp != CKPT_TCP_MODULE)
@@ -294,7 +301,7 @@ static void activate_connections(const struct ckpt_outside *o)
 	char error[CKPT_ERROR_MAX];
 
 	if (ckpt_conns_run(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
-		o->lost(error, 0);
+		o->lost(error, 0, RECONNECT);
 }
 
 static void activate_passed(const struct ckpt_outside *o)
@@ -313,10 +320,11 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 	unblock_loopback(o, NULL);
 	err = ckpt_datagrams_replay(o->dir);
 	if (err < 0)
-		o->lost("unread datagrams from local senders were lost", err);
+		o->lost("unread datagrams from local senders were lost", err, "the senders must repeat them");
 	err = socket_state_restore(o->pids, o->dir);
 	if (err < 0)
-		o->lost("a pending socket error or unread data of a UNIX socket was lost", err);
+		o->lost("a pending socket error or unread data of a UNIX socket was lost", err,
+			RESTART_IF_STUCK);
 	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)

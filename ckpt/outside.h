@@ -36,8 +36,11 @@ struct ckpt_outside {
 	bool old_target;      /* dump: the target ignores the state of ckpt/sockets/state.h */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
-	/* Reports a non-fatal loss. err is -errno, or 0 if `what` is the complete message. */
-	void (*lost)(const char *what, int err);
+	/*
+	 * Reports a loss that no rollback can prevent, for the result of the command. `err` is -errno, or 0 if
+	 * `what` names the cause.
+	 */
+	void (*lost)(const char *what, int err, const char *remedy);
 };
 
 /*

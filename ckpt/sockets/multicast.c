@@ -201,22 +201,32 @@ static bool address_of(json_t *text, struct sockaddr_storage *addr)
 						    : (void *)&((struct sockaddr_in6 *)addr)->sin6_addr) == 1;
 }
 
-static void join(int fd, json_t *g)
+/* A socket that several processes share is joined repeatedly, which causes the two ignored errors. */
+static int join(int fd, json_t *g)
 {
 	struct group_source_req source = {.gsr_interface = interface_find(json_object_get(g, "on"))};
 	struct group_req all = {.gr_interface = source.gsr_interface};
 	bool only = json_is_true(json_object_get(g, "only"));
 	json_t *text;
+	int err = 0;
 	size_t i;
 
 	if (!address_of(json_object_get(g, "group"), &all.gr_group))
-		return;
+		return -EPROTO;
 	source.gsr_group = all.gr_group;
-	if (!only)
-		setsockopt(fd, level_of(&all.gr_group), MCAST_JOIN_GROUP, &all, sizeof(all));
-	json_array_foreach(json_object_get(g, "sources"), i, text) if (address_of(text, &source.gsr_source))
-		setsockopt(fd, level_of(&all.gr_group), only ? MCAST_JOIN_SOURCE_GROUP : MCAST_BLOCK_SOURCE,
-			   &source, sizeof(source));
+	if (!only && setsockopt(fd, level_of(&all.gr_group), MCAST_JOIN_GROUP, &all, sizeof(all)) < 0 &&
+	    errno != EADDRINUSE)
+		err = -errno;
+	json_array_foreach(json_object_get(g, "sources"), i, text)
+	{
+		if (address_of(text, &source.gsr_source) &&
+		    setsockopt(fd, level_of(&all.gr_group),
+			       only ? MCAST_JOIN_SOURCE_GROUP : MCAST_BLOCK_SOURCE, &source,
+			       sizeof(source)) < 0 &&
+		    errno != EADDRNOTAVAIL)
+			err = err ?: -errno;
+	}
+	return err;
 }
 
 static pid_t to_host_pid(const pid_t *pids, json_int_t inner)
@@ -226,10 +236,11 @@ static pid_t to_host_pid(const pid_t *pids, json_int_t inner)
 	return pids ? *pids : 0;
 }
 
-void groups_load(const pid_t *pids, const char *dir)
+int groups_load(const pid_t *pids, const char *dir)
 {
 	json_t *all, *g;
 	char path[PATH_MAX];
+	int err = 0;
 	size_t i;
 
 	snprintf(path, sizeof(path), "%s/" GROUPS_FILE, dir);
@@ -239,9 +250,10 @@ void groups_load(const pid_t *pids, const char *dir)
 		struct ckpt_fd f = {.pid = to_host_pid(pids, json_integer_value(json_object_get(g, "pid"))),
 				    .fd = (int)json_integer_value(json_object_get(g, "fd"))};
 		_close_ int fd = f.pid ? fds_get(&f) : -1;
+		int failed = fd < 0 ? 0 : join(fd, g);
 
-		if (fd >= 0)
-			join(fd, g);
+		err = err ?: failed;
 	}
 	json_decref(all);
+	return err;
 }

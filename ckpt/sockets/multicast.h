@@ -17,7 +17,7 @@ void groups_read(void);
  */
 void groups_note(const struct ckpt_fd *f, int fd);
 int groups_save(const char *dir);
-/* Rejoins the groups while the restored processes are still stopped. */
-void groups_load(const pid_t *pids, const char *dir);
+/* Rejoins the groups while the restored processes are still stopped. Returns 0 or the first -errno. */
+int groups_load(const pid_t *pids, const char *dir);
 
 #endif

@@ -400,21 +400,21 @@ static void set_id(int fd, const struct value *v)
 	reuseport_id_set(fd, id);
 }
 
-/* Options that this kernel does not support are ignored. */
-static void load_option(int fd, const struct record *r)
+/* Options that only a later release knows are ignored. Returns 0 or -errno. */
+static int load_option(int fd, const struct record *r)
 {
 	const struct option *o = r->value.len <= VALUE_MAX ? option_of(r) : NULL;
 	struct value v;
 
 	if (!o)
-		return;
+		return 0;
 	v = value_of(fd, o);
 	if (values_equal(&v, &r->value))
-		return;
-	if (o->level == NETSSI)
-		set_id(fd, &r->value);
-	else
-		setsockopt(fd, o->level, o->name, r->value.data, r->value.len);
+		return 0;
+	if (o->level != NETSSI)
+		return setsockopt(fd, o->level, o->name, r->value.data, r->value.len) < 0 ? -errno : 0;
+	set_id(fd, &r->value);
+	return 0;
 }
 
 /*
@@ -474,13 +474,26 @@ static void load_defaults(const struct ckpt_open *all, const struct record *r)
 		open_each(all, load_default, &d);
 }
 
-void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir)
+/* On a connection that has ended, TCP_MAXSEG reads as the path's segment size, which may be too large to set. */
+static int option_failed(const struct record *r, int err, char error[CKPT_ERROR_MAX])
+{
+	if (r->level == IPPROTO_TCP && r->name == TCP_MAXSEG)
+		return 0;
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot restore the socket option %d at level %d of pid %d fd %d", r->name, r->level,
+			 r->pid, r->fd);
+	return err;
+}
+
+int ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir,
+		      char error[CKPT_ERROR_MAX])
 {
 	struct record r, last = {.pid = 0};
 	_free_ pid_t *inner = inner_pids(pids);
 	char path[PATH_MAX];
 	struct ckpt_fd at = {.pid = 0};
-	int fd = -1;
+	int fd = -1, err = 0, failed;
 	FILE *f;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_OPTIONS_FILE, dir);
@@ -498,13 +511,16 @@ void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const cha
 			at.fd = r.fd;
 			fd = get_socket(&at);
 		}
-		if (fd >= 0)
-			load_option(fd, &r);
+		failed = fd < 0 ? 0 : load_option(fd, &r);
+		err = err ?: option_failed(&r, failed, error);
 		last = r;
 	}
 	if (fd >= 0)
 		close(fd);
 	if (f)
 		fclose(f);
-	groups_load(pids, dir);
+	failed = groups_load(pids, dir);
+	if (failed && !err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot rejoin a multicast group");
+	return err ?: failed;
 }

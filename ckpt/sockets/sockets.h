@@ -68,13 +68,14 @@ int ckpt_conns_run(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR
  * Socket options that CRIU does not save. Call ckpt_options_prepare() before the freeze.
  * ckpt_options_streams() only reads the TCP options, so it can run while CRIU is dumping.
  * ckpt_options_save() writes all options to the image directory. ckpt_options_load() sets them while the
- * restored processes are still stopped.
+ * restored processes are still stopped. It continues after an error, and names the first option that failed.
  */
 #define CKPT_OPTIONS_FILE "sockopts"
 void ckpt_options_prepare(void);
 void ckpt_options_streams(const struct ckpt_open *all);
 int ckpt_options_save(const struct ckpt_open *all, const char *dir);
-void ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir);
+int ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir,
+		      char error[CKPT_ERROR_MAX]);
 
 /* ---- socket queues ---- */
 

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/netd.h"
 
 static struct underway *all;
@@ -15,6 +16,7 @@ void underway_begin(struct underway *u, enum underway_what what, const char *app
 	u->app = app;
 	u->next = all;
 	all = u;
+	losses_begin(app);
 }
 
 void underway_end(struct underway *u)

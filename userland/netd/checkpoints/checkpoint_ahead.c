@@ -4,7 +4,7 @@
  */
 #include "checkpoint_int.h"
 
-#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
@@ -138,7 +138,8 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint *c = arg;
 
-	log_warn("checkpoint of %s: cannot notify the application: %s", c->app, answer_why(status, error));
+	loss_report(c->app, "repeat the checkpoint if the program must prepare for it",
+		    "cannot notify the application of the checkpoint: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 

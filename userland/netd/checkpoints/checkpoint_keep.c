@@ -7,9 +7,9 @@
 
 #include <errno.h>
 
-#include "userland/lib/util/log.h"
 #include "userland/lib/proto/queued.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_images.h"
@@ -112,7 +112,8 @@ static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_
 
 	(void)status;
 	(void)error;
-	log_warn("checkpoint of %s: not all nodes confirmed that they keep its connections", c->app);
+	loss_report(c->app, "clients whose connections are reset must connect again",
+		    "not all nodes confirmed that they keep the application's connections");
 	return STEP_CONTINUES;
 }
 
@@ -136,8 +137,8 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint *c = arg;
 
-	log_warn("checkpoint of %s: its ports stay on hold until the cluster is available again: %s", c->app,
-		 answer_why(status, error));
+	loss_report(c->app, "they reopen when the cluster is available again",
+		    "the application's ports are still on hold: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 

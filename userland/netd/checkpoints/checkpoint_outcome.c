@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -31,7 +32,7 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 	underway_end(&c->underway);
 	pause_end(&c->pause);
 	claims_recheck_app(c->netd->claims, c->app);
-	peer_call_answer(c->call, answer);
+	peer_call_answer(c->call, losses_end(c->app, answer));
 	json_decref(c->checked);
 	json_decref(c->shared);
 	json_decref(c->about);

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "userland/lib/util/log.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -224,7 +224,8 @@ static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
-	log_warn("restore of %s: its ports are in use, continuing without its connections", r->app);
+	loss_report(r->app, "its clients must connect again",
+		    "the connections in the checkpoint were not restored, because their ports are in use");
 	datapath_hold_release(r->netd->datapath, r->app);
 	return STEP_CONTINUES;
 }

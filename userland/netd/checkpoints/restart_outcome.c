@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
@@ -48,7 +49,7 @@ static void finish_restore(struct restart *r, json_t *answer)
 	underway_end(&r->underway);
 	pause_end(&r->pause);
 	claims_recheck_app(r->netd->claims, r->app);
-	peer_call_answer(r->call, answer);
+	peer_call_answer(r->call, r->underway.app ? losses_end(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->notes);
 	json_decref(r->program);

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
 #include "userland/lib/proto/queued.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_images.h"
@@ -196,8 +196,8 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	log_warn("restore of %s: its connections will resume when the cluster is available again: %s", r->app,
-		 answer_why(status, error));
+	loss_report(r->app, "they resume when the cluster is available again",
+		    "the restored connections are still on hold: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 

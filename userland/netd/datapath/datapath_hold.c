@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/host/hold/reinject.h"
 
 struct deferred {
@@ -122,17 +122,24 @@ static void open_for_injection(struct datapath *dp, const char *app)
 
 static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 {
-	int n;
+	static const char remedy[] = "the affected clients must repeat their requests";
+	struct reinject_losses lost;
 
-	if (!dp->hold || !dp->bpf)
+	if (!dp->hold || !dp->bpf) {
+		loss_report(
+			d->app, "see `netctl check`",
+			"unread datagrams and unaccepted connections were lost: the node has no hold queue");
 		return;
+	}
 	open_for_injection(dp, d->app);
 	datapath_half_open_expect(dp, d->queued, d->n_queued);
-	n = give_back(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
-	if (n < 0)
-		log_err("the saved socket queues of %s are lost: %s", d->app, strerror(-n));
-	else
-		log_debug("%s: restored %d queued packets and connections", d->app, n);
+	lost = give_back(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
+	if (lost.datagrams)
+		loss_report(d->app, remedy, "%u unread datagrams were lost: %s", lost.datagrams,
+			    strerror(-lost.error));
+	if (lost.connections)
+		loss_report(d->app, remedy, "%u connections that waited for accept() were lost: %s",
+			    lost.connections, strerror(-lost.error));
 }
 
 void datapath_hold_release(struct datapath *dp, const char *app)

@@ -17,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/hold/hold.h"
 #include "userland/netd/member/member.h"
@@ -223,11 +224,16 @@ static void on_copy_running(struct move_target *t)
 	move_stdio_inherited(n, t->app);
 	if (!member_alive(n->member, t->src))
 		move_record_remove(n, t->app);
+	if (stats.dropped > stats.duplicates)
+		loss_report(t->app,
+			    "TCP peers retransmit them; migrate under less load if UDP clients do not",
+			    "%llu packets that arrived during the downtime were dropped",
+			    (unsigned long long)(stats.dropped - stats.duplicates));
 	answer = json_pack("{sI sI sI si}", "held_packets", (json_int_t)stats.packets, "held_duplicates",
 			   (json_int_t)stats.duplicates, "held_dropped",
 			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
 	json_object_update_missing(answer, t->received);
-	move_target_end(t, answer);
+	move_target_end(t, losses_end(t->app, answer));
 }
 
 static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
@@ -266,7 +272,9 @@ static void on_resume_timeout(void *arg, const char *why)
 	if (target_is_active(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_PERMITTED && !copy_has_permit(t)) {
-		log_warn("%s: the supervisor does not respond, but has resumed the application", t->app);
+		loss_report(t->app, "check the supervisor with `netctl apps`",
+			    "the supervisor on the target node has resumed the application but does not "
+			    "respond, so output and signals are delayed");
 		datapath_hold_release(t->netd->datapath, t->app);
 		on_copy_running(t);
 	}

@@ -24,9 +24,11 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/queued.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 
-#define QUEUED_BYTES (64 << 20) /* limited because the file is read into memory and reinjected at once */
+#define QUEUED_BYTES  (64 << 20) /* limited because the file is read into memory and reinjected at once */
+#define QUEUED_REMEDY "the affected clients must repeat their requests"
 
 struct drop {
 	uv_work_t work;
@@ -133,8 +135,8 @@ void move_images_half_open(struct datapath *dp, const char *app)
 	snprintf(path, sizeof(path), MOVE_IMAGE_DIR "/%s/" QUEUED_FILE, app);
 	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
-		log_err("cannot save the incomplete TCP handshakes of %s, they are lost: %s", app,
-			strerror(errno));
+		loss_report(app, "the affected clients must connect again",
+			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
 }
 
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind)
@@ -154,11 +156,16 @@ void move_images_queued(struct datapath *dp, const char *app, const char *images
 		return;
 	size = st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;
 	if ((size_t)st.st_size > size)
-		log_err("%lld bytes of queued socket data of %s exceed the limit and are lost",
-			(long long)st.st_size - QUEUED_BYTES, app);
+		loss_report(
+			app, QUEUED_REMEDY,
+			"%lld bytes of unread datagrams and unaccepted connections exceed the limit of %d "
+			"MiB and were lost",
+			(long long)st.st_size - QUEUED_BYTES, QUEUED_BYTES >> 20);
 	file = malloc(size);
 	if (!file || read(fd, file, size) != (ssize_t)size) {
-		log_err("cannot read the queued socket data of %s: %s", app, strerror(errno));
+		loss_report(app, QUEUED_REMEDY,
+			    "cannot read the unread datagrams and unaccepted connections: %s",
+			    strerror(errno));
 		return;
 	}
 	if (kind)

@@ -14,6 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/queued.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member_drain.h"
 
@@ -48,10 +49,12 @@ static void source_target_done(void *arg, int status, json_t *answer)
 	s->copy = json_is_true(json_object_get(answer, "returned"))		 ? COPY_RETURNED
 		  : status < 0 || json_is_true(json_object_get(answer, "later")) ? COPY_NO_REPLY
 										 : COPY_REPORTED;
-	if (status == 0 && !error)
+	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
-	else if (!*s->why || s->copy == COPY_RETURNED)
+		losses_add(s->app, answer);
+	} else if (!*s->why || s->copy == COPY_RETURNED) {
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target(s), answer_why(status, answer));
+	}
 	s->t_resumed = uv_hrtime();
 	if (source_record_read(s, &m) && m.step == MOVE_FLIPPED)
 		source_settle(s);
@@ -155,7 +158,9 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	(void)ok;
 	apps_tell_source(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
-		log_err("migration of %s: cannot remove the old copy: %s", s->app, answer_why(status, error));
+		loss_report(s->app, "kill its supervisor on the source node",
+			    "cannot remove the frozen copy on the source node: %s",
+			    answer_why(status, error));
 	datapath_sweep(s->netd->datapath, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
@@ -214,8 +219,8 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (!over && (status < 0 || error))
-		log_err("migration of %s: cannot resume the application: %s", s->app,
-			answer_why(status, error));
+		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
+			    answer_why(status, error));
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);

@@ -10,6 +10,7 @@
 
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 
 #define DISK_SLOWER 5 /* factor by which a disk is slower than memory */
@@ -81,6 +82,8 @@ bool move_source_over(const struct move_source *s)
 void move_source_end(struct move_source *s, json_t *answer)
 {
 	pause_end(&s->pause);
+	if (s->call && s->how != MOVE_DRY_RUN)
+		losses_end(s->app, answer);
 	if (s->call)
 		peer_call_answer(s->call, answer);
 	else

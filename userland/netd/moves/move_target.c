@@ -14,7 +14,7 @@
 #include "move_bulk.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -48,6 +48,7 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	snprintf(t->app, sizeof(t->app), "%s", app);
 	t->next = n->moves->targets;
 	n->moves->targets = t;
+	losses_begin(app);
 	return t;
 }
 
@@ -107,6 +108,7 @@ void move_target_end(struct move_target *t, json_t *answer)
 {
 	pause_end(&t->pause);
 	move_copy_forget(t);
+	losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
 	move_target_answer(t, answer);
 	move_target_set_state(t, TARGET_ENDED);
 	datapath_hold_release(t->netd->datapath, t->app);

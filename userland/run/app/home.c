@@ -18,6 +18,7 @@
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/run/app/loss.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/loop.h"
 #include "userland/run/app/run.h"
@@ -222,10 +223,10 @@ static bool streams_not_running(int err)
 	return err == -ENOENT || err == -ECONNREFUSED || err == -ECONNRESET;
 }
 
-static void log_register_error(int err)
+static void report_register_error(int err)
 {
-	log_err("%s: localhost refers to this node instead of the home node %s: %s", run.opts.name, run.home,
-		strerror(-err));
+	run_loss("localhost refers to the application's current node instead of its home node", err,
+		 "migrate the application to its home node if it needs the services there");
 }
 
 /* Waiting ensures that even the application's first connection reaches the home node. */
@@ -242,7 +243,7 @@ void home_begin(bool wait)
 	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
 		usleep(RETRY_MS * 1000);
 	if (err < 0)
-		log_register_error(err);
+		report_register_error(err);
 	else if (line.fd >= 0)
 		await_names();
 }
@@ -256,7 +257,7 @@ void home_register(void)
 		return;
 	err = register_with_streams();
 	if (err < 0 && !streams_not_running(err))
-		log_register_error(err);
+		report_register_error(err);
 }
 
 void home_unregister(void)
@@ -305,5 +306,5 @@ static void retry_register(struct timer *t)
 	else if (streams_not_running(err) && ++tries < TRIES)
 		loop_timer(t, RETRY_MS);
 	else
-		log_register_error(err);
+		report_register_error(err);
 }

@@ -20,7 +20,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
-#include "userland/lib/util/log.h"
+#include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
 
 struct migration migration = {.perf_fd = -1, .stream = -1};
@@ -136,15 +136,6 @@ void migrate_perf_close(void)
 	lo_block_end();
 }
 
-/*
- * Logs a resource that could not be restored. The application continues without it, because this node
- * already owns the application.
- */
-static void log_lost_resource(const char *what, int err)
-{
-	log_warn("%s: %s%s%s", run.opts.name, what, err ? ": " : "", err ? strerror(-err) : "");
-}
-
 struct ckpt_outside migrate_outside(void)
 {
 	return (struct ckpt_outside){.dir = migration.dir,
@@ -156,7 +147,7 @@ struct ckpt_outside migrate_outside(void)
 				     .old_target = migration.terms.old_sockets,
 				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
-				     .lost = log_lost_resource};
+				     .lost = run_loss};
 }
 
 void migrate_rt_priority(bool on)

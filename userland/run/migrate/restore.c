@@ -20,7 +20,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/log.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/proto/streams.h"
@@ -28,6 +27,7 @@
 #include "userland/run/base/cgroup.h"
 #include "userland/run/app/home.h"
 #include "userland/run/app/local_tcp.h"
+#include "userland/run/app/loss.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -436,8 +436,8 @@ static void import_log(void)
 	ssize_t n;
 
 	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
-		log_err("%s: cannot open the log file, so the output will be lost: %s", run.opts.name,
-			strerror((int)-n));
+		run_loss("the application's output is discarded, because its log file cannot be opened",
+			 (int)n, "repair the log directory on this node, and migrate the application again");
 	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (buf && fd >= 0 && (n = read(fd, buf, MIGRATE_LOG_CARRIED)) > 0)
@@ -470,8 +470,8 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 		memcpy(run.home, run.here, sizeof(run.home));
 	err = relay_import(migration.dir, json_object_get(migration.app, "stdio"));
 	if (err < 0) /* resume anyway, because this node now owns the application */
-		log_err("%s: some stdio data was lost during the migration: %s", run.opts.name,
-			strerror(-err));
+		run_loss("buffered standard input or output was lost", err,
+			 "check the application's input and output for a gap");
 	relay_freeze(false);
 	ckpt_restore_connect(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);

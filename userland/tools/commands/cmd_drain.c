@@ -29,12 +29,27 @@ static void print_progress(struct netctl *c, json_t *event)
 			strcmp(what, "moved") ? what : "migrated", left);
 }
 
+/* The other notes of a migration were known beforehand, and `migrate --dry-run` shows them. */
+static void print_losses(json_t *migration)
+{
+	json_t *note;
+	size_t i;
+
+	json_array_foreach(json_object_get(migration, "notes"), i, note)
+	{
+		if (json_is_true(json_object_get(note, "lost")))
+			printf("note: %s: %s; %s\n", text_of(migration, "app"), text_of(note, "reason"),
+			       text_of(note, "remedy"));
+	}
+}
+
 static int print_drained(json_t *o)
 {
 	json_t *stayed = json_object_get(o, "stayed"), *moved = json_object_get(o, "moved"), *a;
 	const char *node = text_of(o, "node");
 	size_t i;
 
+	json_array_foreach(moved, i, a) print_losses(a);
 	json_array_foreach(json_object_get(o, "idle"), i, a)
 		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));

@@ -252,11 +252,8 @@ static int inject_connection(const struct giver *g, const struct queued *q, cons
 	if (!err)
 		err = inject_data(g, q, data);
 	dip_bpf_embryo_del(g->bpf, &key);
-	if (err) {
-		log_warn("lost a connection that was waiting for accept(): %s", strerror(-err));
-		if (sockdiag_received(g->diag, &s, &bytes) == 0)
-			sockdiag_destroy(g->diag, &s);
-	}
+	if (err && sockdiag_received(g->diag, &s, &bytes) == 0)
+		sockdiag_destroy(g->diag, &s);
 	return err;
 }
 
@@ -343,16 +340,11 @@ static int packet_socket(uint32_t mark)
 
 static int inject_record(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
-	int err;
-
-	if (q->kind == QUEUED_HALF_OPEN)
-		return -EINPROGRESS;
+	if (g->fd < 0)
+		return g->fd;
 	if (q->kind == QUEUED_CONNECTION)
 		return inject_connection(g, q, data);
-	err = q->kind == QUEUED_DATAGRAM ? inject_datagram(g, q, data) : -EINVAL;
-	if (err)
-		log_warn("lost a queued datagram of %u bytes: %s", q->len, strerror(-err));
-	return err;
+	return q->kind == QUEUED_DATAGRAM ? inject_datagram(g, q, data) : -EINVAL;
 }
 
 /* Pins the thread to the current CPU, so that the injected packets are received in order. */
@@ -369,7 +361,8 @@ static void pin_to_cpu(cpu_set_t *was)
 	}
 }
 
-int give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex, const uint8_t *file, size_t size)
+struct reinject_losses give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
+				 const uint8_t *file, size_t size)
 {
 	struct giver g = {.fd = packet_socket(dip_bpf_mem(bpf)->conf->mark),
 			  .ifindex = hold_ifindex,
@@ -379,16 +372,20 @@ int give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex, cons
 	struct queued q;
 	cpu_set_t cpus;
 	size_t at = 0;
-	int n = 0;
+	struct reinject_losses lost = {0};
 
-	if (g.fd < 0)
-		return g.fd;
 	pin_to_cpu(&cpus);
-	for (int i = 0; i < RECORDS && queued_next(file, size, &at, &q, &data); i++)
-		n += !inject_record(&g, &q, data);
-	if (at < size)
-		log_err("lost %zu bytes of the saved socket queues", size - at);
+	for (int i = 0; queued_next(file, size, &at, &q, &data); i++) {
+		int err;
+
+		if (q.kind == QUEUED_HALF_OPEN) /* the peer completes the handshake */
+			continue;
+		err = i < RECORDS ? inject_record(&g, &q, data) : -ENOBUFS;
+		lost.connections += err && q.kind == QUEUED_CONNECTION;
+		lost.datagrams += err && q.kind != QUEUED_CONNECTION;
+		lost.error = lost.error ?: err;
+	}
 	if (CPU_COUNT(&cpus))
 		sched_setaffinity(0, sizeof(cpus), &cpus);
-	return n;
+	return lost;
 }

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/loss.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/proto/loss_note.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/control.h"
+#include "userland/run/app/run.h"
+
+void run_loss(const char *what, int err, const char *remedy)
+{
+	char reason[LOSS_REASON_MAX];
+
+	snprintf(reason, sizeof(reason), "%s%s%s", what, err ? ": " : "", err ? strerror(-err) : "");
+	log_warn("%s: %s", run.opts.name, reason);
+	supervisor_event(json_pack("{ss s[o]}", "kind", "loss", "notes", loss_note(reason, remedy)));
+}

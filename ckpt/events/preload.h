@@ -17,6 +17,8 @@
 #define TIMER_SIGNALS_FILE "timer-signals"
 /* The processes that a signal has stopped; see ckpt/preload/stop_reports.c. */
 #define STOPPED_FILE "stopped"
+/* In the same format, the processes whose continuation their parent has not yet waited for. */
+#define CONTINUED_FILE "continued"
 
 #define TIMER_SIGNAL_ALARM (-1) /* stands for ITIMER_REAL */
 

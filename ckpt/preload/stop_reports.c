@@ -6,8 +6,12 @@
  *
  * The stopped processes are therefore released first, while nothing else runs, and their parents consume what
  * they had already received.
+ *
+ * CRIU does not restore a continuation that wait() has yet to report. Such a process is stopped and continued
+ * again, and the signals that this causes are consumed in the same way.
  */
 #include <dirent.h>
+#include <errno.h>
 #include <limits.h>
 #include <search.h>
 #include <stdbool.h>
@@ -27,8 +31,9 @@
 
 #define STOP_TRIES   10000
 #define STOP_STEP_US 100
+#define BIT(signal)  (1ULL << ((signal) - 1))
 
-/* The record in STOPPED_FILE. Parents precede their children. */
+/* The record in STOPPED_FILE and CONTINUED_FILE. Parents precede their children. */
 struct stopped {
 	int32_t pid, parent;
 	int32_t reported; /* the parent has waited for the stop */
@@ -54,19 +59,38 @@ static bool was_reported(pid_t pid)
  * The first stop of a seized thread shows the stop signal if its process was already stopped, or else
  * SIGTRAP.
  */
+static bool was_stopped(pid_t tid)
+{
+	siginfo_t info;
+
+	return trace(PTRACE_GETSIGINFO, tid, 0, &info) == 0 && info.si_code >> 8 == PTRACE_EVENT_STOP &&
+	       info.si_signo != SIGTRAP;
+}
+
+/* The tracer sees the same report as the parent. */
+static bool was_continued(pid_t pid)
+{
+	siginfo_t info = {0};
+
+	waitid(P_PID, (id_t)pid, &info, WCONTINUED | WNOHANG | WNOWAIT | __WALL);
+	return info.si_code == CLD_CONTINUED;
+}
+
 void stop_report_note(pid_t tid)
 {
 	static void *noted;
-	siginfo_t info;
+	bool stopped;
 
-	if (!getenv(EVENTS_SAVE_ENV) || trace(PTRACE_GETSIGINFO, tid, 0, &info) < 0 ||
-	    info.si_code >> 8 != PTRACE_EVENT_STOP || info.si_signo == SIGTRAP || tgkill(tid, tid, 0) < 0 ||
+	if (!getenv(EVENTS_SAVE_ENV) || tgkill(tid, tid, 0) < 0 ||
 	    tfind((void *)(intptr_t)tid, &noted, by_id))
 		return;
+	stopped = was_stopped(tid);
+	if (!stopped && !was_continued(tid))
+		return;
 	tsearch((void *)(intptr_t)tid, &noted, by_id);
-	tracee_save(STOPPED_FILE,
+	tracee_save(stopped ? STOPPED_FILE : CONTINUED_FILE,
 		    &(struct stopped){nested_pid_inner(tid), nested_pid_inner(procfs_stat(tid).parent),
-				      was_reported(tid)},
+				      stopped && was_reported(tid)},
 		    sizeof(struct stopped));
 }
 
@@ -110,38 +134,75 @@ static void release_threads(pid_t pid)
 		closedir(d);
 }
 
-static bool has_sigchld(pid_t pid)
+static uint64_t pending_signals(pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
 	unsigned long long pending = 0;
 
 	while (procfs_next_line(&status) && sscanf(status.line, "ShdPnd: %llx", &pending) != 1)
 		;
-	return pending >> (SIGCHLD - 1) & 1;
+	return pending;
 }
 
-/* If the parent is ssi-init and has not been restored, the calls fail harmlessly. */
-static void release(const struct stopped *s)
+/* Makes the thread consume one pending signal of the set, if there is one. */
+static void consume(struct remote *r, uint64_t signals)
 {
 	const struct {
 		uint64_t signals;
 		struct timespec timeout;
-	} args = {.signals = 1ULL << (SIGCHLD - 1)};
+	} args = {.signals = signals};
+	unsigned long at = remote_data(r, &args, sizeof(args));
+
+	if (at)
+		remote_call(r, SYS_rt_sigtimedwait, at, 0, at + sizeof(args.signals), sizeof(args.signals));
+}
+
+/* If the parent is ssi-init and has not been restored, the calls in the parent fail harmlessly. */
+static void release(const struct stopped *s)
+{
 	struct remote parent = {.tid = nested_pid_outer(s->parent)};
-	bool pending = has_sigchld(parent.tid);
-	unsigned long at;
+	uint64_t pending = pending_signals(parent.tid);
 
 	release_threads(nested_pid_outer(s->pid));
 	if (s->reported)
 		remote_call(&parent, SYS_waitid, P_PID, (unsigned long)s->pid, 0,
 			    WSTOPPED | WNOHANG | __WALL);
-	if (!pending && (at = remote_data(&parent, &args, sizeof(args))))
-		remote_call(&parent, SYS_rt_sigtimedwait, at, 0, at + sizeof(args.signals),
-			    sizeof(args.signals));
+	consume(&parent, BIT(SIGCHLD) & ~pending);
 	remote_end(&parent);
 }
 
-static void release_all(const char *dir)
+/* Runs the thread until it has delivered its pending SIGSTOP and reports the resulting stop. */
+static void deliver_stop(pid_t tid)
+{
+	int status, signal = 0;
+
+	while (trace(PTRACE_SYSCALL, tid, 0, signal) == 0 &&
+	       TEMP_FAILURE_RETRY(waitpid(tid, &status, __WALL)) == tid && WIFSTOPPED(status) && !signal)
+		signal = status >> 16 == PTRACE_EVENT_STOP ? 0 : SIGSTOP;
+}
+
+/* The kernel records a continuation only if SIGCONT ends a stop. That also discards blocked stop signals. */
+static void continue_again(const struct stopped *s)
+{
+	struct remote child = {.tid = nested_pid_outer(s->pid)},
+		      parent = {.tid = nested_pid_outer(s->parent)};
+	uint64_t of_child = pending_signals(child.tid), of_parent = pending_signals(parent.tid);
+
+	if (remote_call(&child, SYS_tkill, (unsigned long)s->pid, SIGSTOP) == 0) {
+		deliver_stop(child.tid);
+		kill(child.tid, SIGCONT);
+		consume(&child, BIT(SIGCONT) & ~of_child); /* the child notifies its parent on the way */
+	}
+	remote_end(&child);
+	for (int signal = SIGTSTP; signal <= SIGTTOU; signal++)
+		if (of_child & BIT(signal))
+			kill(child.tid, signal);
+	consume(&parent, BIT(SIGCHLD) & ~of_parent);
+	remote_end(&parent);
+}
+
+/* Calls fn for the records of a file, children first. */
+static void each_process(const char *dir, const char *file, void (*fn)(const struct stopped *s))
 {
 	_free_ struct stopped *list = NULL;
 	size_t n = 0, size = 0;
@@ -149,7 +210,7 @@ static void release_all(const char *dir)
 	struct stopped s;
 	FILE *f;
 
-	snprintf(path, sizeof(path), "%s/" STOPPED_FILE, dir);
+	snprintf(path, sizeof(path), "%s/%s", dir, file);
 	f = fopen(path, "re");
 	while (f && fread(&s, sizeof(s), 1, f) == 1) {
 		list = grow(list, &size, n * sizeof(s), sizeof(s));
@@ -158,7 +219,7 @@ static void release_all(const char *dir)
 	if (f)
 		fclose(f);
 	while (n)
-		release(&list[--n]);
+		fn(&list[--n]);
 }
 
 bool stop_report_released(pid_t tid)
@@ -168,7 +229,8 @@ bool stop_report_released(pid_t tid)
 
 	if (dir && !done) {
 		done = true;
-		release_all(dir);
+		each_process(dir, CONTINUED_FILE, continue_again);
+		each_process(dir, STOPPED_FILE, release);
 	}
 	return tfind((void *)(intptr_t)tid, &released, by_id);
 }

@@ -156,6 +156,9 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
 			"runs elsewhere",
 			lost, "migrate the application back if they need to");
+	if (!err && socket_state_loses_senders())
+		o->lost("some unread datagrams of a UNIX socket have lost their sender's address", 0,
+			"the senders must repeat requests that get no reply");
 	if (err || (ckpt_options_save(all, o->dir) == 0 && ckpt_queues_save(all, o->dir, o->accepts) == 0))
 		return err;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");

@@ -28,10 +28,18 @@ struct socket___queue {
 	struct file *file;
 };
 
+struct group_info {
+	int ngroups;
+	struct {
+		__u32 val;
+	} gid[];
+};
+
 struct cred {
 	struct {
 		__u32 val;
 	} euid, egid;
+	struct group_info *group_info;
 };
 
 struct sk_buff {
@@ -101,6 +109,21 @@ static __always_inline bool has_more_than_data(const struct unix_sock *u)
 	       (bpf_core_field_exists(u->oob_skb) && BPF_CORE_READ(u, oob_skb));
 }
 
+/* Returns the number of groups that were copied, or -1. */
+static __always_inline int copy_groups(const struct sock___queue *sk)
+{
+	const struct group_info *groups = BPF_CORE_READ(sk, sk_peer_cred, group_info);
+	__u64 len = (__u32)BPF_CORE_READ(groups, ngroups) * sizeof(__u32), at = used;
+
+	barrier_var(len); /* the verifier must see the bound on this very register */
+	if (at > ACCEPT_QUEUE_BYTES || len > MESSAGE_MAX ||
+	    bpf_probe_read_kernel(records + at, len,
+				  (void *)groups + bpf_core_field_offset(struct group_info, gid)))
+		return -1;
+	used = at + len;
+	return (int)(len / sizeof(__u32));
+}
+
 /* Each buffer in a listener's receive queue stands for the server's end of a connection. */
 static long copy_connection(__u32 i, struct walk *queue)
 {
@@ -113,6 +136,7 @@ static long copy_connection(__u32 i, struct walk *queue)
 				       .gid = BPF_CORE_READ(sk, sk_peer_cred, egid.val),
 				       .shutdown = BPF_CORE_READ(sk, sk_shutdown)};
 	__u64 at = used;
+	int groups;
 
 	if (at > ACCEPT_QUEUE_BYTES) {
 		overflowed = true;
@@ -121,7 +145,9 @@ static long copy_connection(__u32 i, struct walk *queue)
 	used = at + sizeof(c);
 	bpf_loop(BPF_CORE_READ(sk, sk_receive_queue.qlen), copy_message, &messages, 0);
 	c.bytes = used - at - sizeof(c);
-	c.unreadable = messages.unreadable || has_more_than_data((void *)sk);
+	groups = copy_groups(sk);
+	c.groups = groups < 0 ? 0 : groups;
+	c.unreadable = groups < 0 || messages.unreadable || has_more_than_data((void *)sk);
 	bpf_probe_read_kernel(records + at, sizeof(c), &c);
 	queue->skb = BPF_CORE_READ(skb, next);
 	return 0;

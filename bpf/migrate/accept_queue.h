@@ -10,7 +10,10 @@
 #define WAITING_SHUT_WRITE 1 /* the client's shutdown(), in the kernel's encoding for the server's end */
 #define WAITING_SHUT_READ  2
 
-/* A connection is followed by `bytes` bytes. They hold each message as a __u32 length and the data. */
+/*
+ * A connection is followed by `bytes` bytes, which hold each message as a __u32 length and the data, and then
+ * by the IDs of `groups` groups.
+ */
 struct waiting_connection {
 	__u32 client;	/* inode of the client's socket, or 0 if the client has closed it */
 	__u32 uid, gid; /* SO_PEERCRED */
@@ -21,7 +24,7 @@ struct waiting_connection {
 	 * or the pages in which the kernel stores a large write.
 	 */
 	__u8 unreadable;
-	__u8 pad[2];
+	__u16 groups; /* SO_PEERGROUPS */
 };
 
 #endif

@@ -5,8 +5,8 @@
  * right moments:
  *
  *   getpgrp()  The process has forked its children and has no files yet. It takes its sockets from the
- *              restore worker, which connects them meanwhile.
- *   fchdir()   The process has all its other files. It adds the epoll entries.
+ *              restore worker, which connects them meanwhile. It also creates its UNIX connections (peers.h).
+ *   umask()    The process has all its other files. It adds the epoll entries.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,10 +16,12 @@
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/pidfd.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "ckpt/preload/peers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -39,7 +41,10 @@ static void check(int err, const char *what, int fd)
 {
 	if (err >= 0)
 		return;
-	if (print_on_level)
+	if (print_on_level && fd < 0)
+		print_on_level(LOG_ERROR, "Error (netssi): cannot restore the %s: %s\n", what,
+			       strerror(-err));
+	else if (print_on_level)
 		print_on_level(LOG_ERROR, "Error (netssi): cannot restore the %s at fd %d: %s\n", what, fd,
 			       strerror(-err));
 	_exit(1);
@@ -158,14 +163,16 @@ static void finish_install(int dir)
 
 EXPORTED pid_t getpgrp(void)
 {
-	if (criu_get_image_dir)
+	if (criu_get_image_dir) {
+		check(peers_create(criu_get_image_dir()), "peer credentials of a UNIX socket", -1);
 		begin_install(criu_get_image_dir());
+	}
 	return (pid_t)syscall(SYS_getpgid, 0);
 }
 
-EXPORTED int fchdir(int dir)
+EXPORTED mode_t umask(mode_t mask)
 {
 	if (self && self == getpid())
 		finish_install(criu_get_image_dir());
-	return (int)syscall(SYS_fchdir, dir);
+	return (mode_t)syscall(SYS_umask, mask);
 }

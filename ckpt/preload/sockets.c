@@ -22,6 +22,7 @@
 
 #include <ssi/dip.h>
 
+#include "ckpt/preload/peers.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
 
@@ -62,6 +63,9 @@ EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len
 
 	if (r == 0 && level == SOL_SOCKET)
 		enlarge_peek_buffer(name, value);
+	/* CRIU reads this option once for each socket that it dumps. */
+	if (r == 0 && level == SOL_SOCKET && name == SO_PASSCRED)
+		peers_save(fd);
 	if (r == 0 && level == IPPROTO_UDP && name == UDP_CORK && supervisor_saves())
 		memset(value, 0, *len);
 	if (r == 0 && is_mark(level, name, value, *len, DIP_SOURCE_MARK))

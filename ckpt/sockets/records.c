@@ -77,6 +77,15 @@ static void put(struct sockets *s, const void *data, size_t len)
 	s->len += len;
 }
 
+size_t record_copy(struct sockets *s, const struct record *r)
+{
+	struct record empty = *r;
+
+	empty.len = 0;
+	put(s, &empty, sizeof(empty));
+	return s->len - sizeof(empty);
+}
+
 size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
 		    const struct ckpt_fd *other)
 {
@@ -84,8 +93,7 @@ size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_
 
 	r.socket = ref_of(s, f);
 	r.other = ref_of(s, other);
-	put(s, &r, sizeof(r));
-	return s->len - sizeof(r);
+	return record_copy(s, &r);
 }
 
 void record_append(struct sockets *s, size_t record, const void *data, size_t len)

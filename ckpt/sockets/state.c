@@ -94,8 +94,8 @@ static int save_socket(struct sockets *s, const struct ckpt_fd *f)
 		return 0;
 	if (owns_path(is))
 		save_path(s, f);
-	if (is->error == ECONNRESET && is->type != SOCK_DGRAM)
-		record_begin(s, RECORD_UNIX_RESET, f, NULL);
+	if (is->error == ECONNRESET && is->type != SOCK_DGRAM) /* unread data is a blocker */
+		return unix_reset_save(s, f);
 	if (!(is->flags & OPEN_SOCKET_UNREAD))
 		return 0;
 	return is->state == TCP_LISTEN ? unix_backlog_save(s, f) : unix_senders_save(s, f);
@@ -132,6 +132,7 @@ int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed
 	int err;
 
 	unix_backlog_release(false);
+	unix_held_release(false);
 	consumed = false;
 	open_each(all, sockets_add, &s);
 	sockets_sort(&s);
@@ -150,6 +151,7 @@ void socket_state_leave(void)
 {
 	consumed = false;
 	unix_backlog_release(true);
+	unix_held_release(true);
 }
 
 /* ---- restore ---- */
@@ -167,11 +169,15 @@ static int restore_record(void *holders, const struct record *r, const uint8_t *
 	case RECORD_UDP_ERROR:
 		return udp_error_restore(fd, r, data);
 	case RECORD_UNIX_RESET:
-		return unix_reset_restore(fd);
+		return unix_reset_restore(fd, r, data);
+	case RECORD_UNIX_CLIENT:
+		return unix_client_restore(r, data);
 	case RECORD_UNIX_WAITING:
 		return unix_backlog_restore(fd, other, r, data);
 	case RECORD_UNIX_SENDER:
 		return unix_sender_restore(holders, fd, other, r, data);
+	case RECORD_UNIX_UNSENT:
+		return unix_unsent_restore(holders, fd, other, r, data);
 	default:
 		return 0;
 	}
@@ -197,6 +203,7 @@ int socket_state_undo(const pid_t *pids, const char *dir)
 
 	consumed = false;
 	unix_backlog_release(false);
+	unix_held_release(false);
 	return needed ? apply(pids, dir, undo_record) : 0;
 }
 

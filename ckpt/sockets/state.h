@@ -10,6 +10,8 @@
 #ifndef SSI_CKPT_SOCKET_STATE_H
 #define SSI_CKPT_SOCKET_STATE_H
 
+#include <sys/uio.h>
+
 #include "ckpt/sockets/sockets.h"
 
 /* While this file exists, CRIU is not shown the state that it would reject (ckpt/preload/sockets.c). */
@@ -24,15 +26,28 @@ int socket_state_prepare(const char *dir);
  * -EBUSY if a socket has state that cannot be migrated.
  */
 int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX]);
+/*
+ * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
+ * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
+ * therefore be restored from the images. socket_state_leave() then removes them from the socket.
+ */
+bool socket_state_takes_datagrams(uint32_t inode, size_t n);
+/* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
+bool socket_state_loses_senders(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
 int socket_state_undo(const pid_t *pids, const char *dir);
-/* Once the application runs elsewhere, discards the migrated connections, so that none is also relayed. */
+/* Once the application runs elsewhere, discards the migrated connections and datagrams, which would also be relayed. */
 void socket_state_leave(void);
 
 /* ---- target ---- */
 
 /* Patches the images, before their paths are checked. */
 int socket_state_patch(const char *dir);
+/*
+ * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
+ * datagrams that the application has sent itself, and sets their iov_base to NULL.
+ */
+int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n);
 /* Restores the state just before the processes resume. `pids` returns a list that this function frees. */
 int socket_state_restore(pid_t *(*pids)(void), const char *dir);
 

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdint.h>
+#include <sys/uio.h>
 #include <sys/un.h>
 
 #include "ckpt/sockets/open.h"
@@ -20,6 +21,8 @@ enum record_kind {
 	RECORD_UNIX_PATH,     /* the path of a socket file that is not at its bound name */
 	RECORD_UNIX_WAITING,  /* a connection in the accept queue of the listener `socket` */
 	RECORD_UNIX_SENDER,   /* the sender of the next unread message */
+	RECORD_UNIX_CLIENT,   /* the struct peer_identity of the next RECORD_UNIX_WAITING */
+	RECORD_UNIX_UNSENT,   /* written by the target: a datagram that `other` must send */
 };
 
 /* The PID is that in the application's namespace, and 0 means no socket. */
@@ -64,6 +67,8 @@ const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode);
 size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
 		    const struct ckpt_fd *other);
 void record_append(struct sockets *s, size_t record, const void *data, size_t len);
+/* Starts a record as a copy of `r`, without its data. */
+size_t record_copy(struct sockets *s, const struct record *r);
 int records_write(const struct sockets *s, const char *dir);
 
 /* Calls fn for every record, continuing after errors. Returns the first error. The file may be missing. */
@@ -101,9 +106,11 @@ int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f);
 bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f);
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
 void unix_backlog_release(bool drain);
+int unix_client_restore(const struct record *r, const uint8_t *data);
 /* `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. */
 int unix_backlog_restore(int listener, int client, const struct record *r, const uint8_t *data);
-int unix_reset_restore(int fd);
+int unix_reset_save(struct sockets *s, const struct ckpt_fd *f);
+int unix_reset_restore(int fd, const struct record *r, const uint8_t *data);
 
 /* The address at which this process reaches a socket. `file` is -1, or an fd that the caller closes. */
 struct unix_address {
@@ -126,6 +133,17 @@ int unix_senders_save(struct sockets *s, const struct ckpt_fd *f);
 /* `sender` is -1 if it is not one of the application's sockets. */
 int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
 			const uint8_t *data);
+/* Adds a RECORD_UNIX_UNSENT if the RECORD_UNIX_SENDER `r` says that the application sent this datagram. */
+bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *data, struct iovec datagram);
+int unix_unsent_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
+			const uint8_t *data);
+
+/* ---- unix_held.c ---- */
+
+/* Records which kinds of named senders the unread datagrams of a relayed socket have. */
+void unix_held_add(const struct ckpt_fd *f, bool own, bool foreign);
+/* Forgets the sockets, after removing the migrated datagrams from them if `drain`. */
+void unix_held_release(bool drain);
 
 /* ---- blockers.c ---- */
 

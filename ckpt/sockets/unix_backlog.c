@@ -6,13 +6,12 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/fsuid.h>
 
+#include "ckpt/sockets/peer_identity.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/unix_path.h"
@@ -44,6 +43,7 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 {
 	struct queue *q = arg;
 	const struct ckpt_fd *client = sockets_find(q->all, c->client);
+	const struct peer_identity id = {.uid = c->uid, .gid = c->gid, .n_groups = c->groups};
 	size_t record;
 
 	if (c->client && !client) {
@@ -56,6 +56,9 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 	q->mixed |= q->outside && c->bytes;
 	if (!q->to)
 		return;
+	record = record_begin(q->to, RECORD_UNIX_CLIENT, q->listener, NULL);
+	record_append(q->to, record, &id, sizeof(id));
+	record_append(q->to, record, messages + c->bytes, c->groups * sizeof(*id.groups));
 	record = record_begin(q->to, RECORD_UNIX_WAITING, q->listener, client);
 	record_append(q->to, record, c, sizeof(*c));
 	record_append(q->to, record, messages, c->bytes);
@@ -112,25 +115,35 @@ struct unix_address unix_address_of(int fd)
 	return a;
 }
 
-/* SO_PEERCRED reports the effective IDs, while root's file system UID keeps the listener accessible. */
-static int become(uid_t uid, gid_t gid)
+/* The data of a record is not aligned. Returns NULL if it is no identity; the caller frees the result. */
+static struct peer_identity *identity_in(const struct record *r, const uint8_t *data)
 {
-	if (seteuid(0) < 0 || setgroups(0, NULL) < 0 || setegid(gid) < 0 || seteuid(uid) < 0)
-		return -errno;
-	setfsuid(0);
-	return 0;
+	_free_ struct peer_identity *id = malloc(r->len + 1);
+
+	return id && peer_identity_parse(memcpy(id, data, r->len), r->len) ? take_ptr(id) : NULL;
 }
 
-static int connect_as(int client, int listener, uid_t uid, gid_t gid)
+struct connecting {
+	int client;
+	struct unix_address to;
+};
+
+static int connect_now(void *connecting)
 {
-	struct unix_address to = unix_address_of(listener); /* while this process is still root */
-	int flags = fcntl(client, F_GETFL), err = become(uid, gid);
+	const struct connecting *c = connecting;
+
+	return connect(c->client, (const struct sockaddr *)&c->to.un, c->to.len) < 0 ? -errno : 0;
+}
+
+static int connect_as(int client, int listener, const struct peer_identity *id)
+{
+	struct connecting c = {client, unix_address_of(listener)}; /* while this process is still root */
+	int flags = fcntl(client, F_GETFL), err;
 
 	fcntl(client, F_SETFL, flags | O_NONBLOCK);
-	if (!err && connect(client, (struct sockaddr *)&to.un, to.len) < 0)
-		err = -errno;
+	err = peer_identity_call(id, connect_now, &c);
 	fcntl(client, F_SETFL, flags);
-	close_fd(&to.file);
+	close_fd(&c.to.file);
 	return err;
 }
 
@@ -162,9 +175,19 @@ static int open_substitute(int listener)
 	return fd;
 }
 
+static struct peer_identity *next_client; /* NULL if an earlier release wrote the records */
+
+int unix_client_restore(const struct record *r, const uint8_t *data)
+{
+	free(next_client);
+	next_client = identity_in(r, data);
+	return next_client ? 0 : -EPROTO;
+}
+
 int unix_backlog_restore(int listener, int client, const struct record *r, const uint8_t *data)
 {
 	_close_ int substitute = client < 0 ? open_substitute(listener) : -1;
+	_free_ struct peer_identity *id = take_ptr(next_client);
 	struct waiting_connection c;
 	int err;
 
@@ -175,7 +198,8 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 		return -EPROTO;
 	if (client < 0)
 		client = substitute;
-	err = connect_as(client, listener, c.uid, c.gid) ?: resend(client, &c, data + sizeof(c));
+	err = connect_as(client, listener, id ?: &(struct peer_identity){.uid = c.uid, .gid = c.gid});
+	err = err ?: resend(client, &c, data + sizeof(c));
 	if (c.shutdown & WAITING_SHUT_WRITE)
 		shutdown(client, SHUT_WR);
 	if (c.shutdown & WAITING_SHUT_READ)
@@ -183,13 +207,33 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 	return setresuid(0, 0, 0) < 0 || setresgid(0, 0, 0) < 0 ? -errno : err;
 }
 
-/* Closing a listener resets the connections in its queue. */
-int unix_reset_restore(int fd)
+/* ---- connections that were reset ---- */
+
+int unix_reset_save(struct sockets *s, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	_free_ struct peer_identity *id = fd < 0 ? NULL : peer_identity_read(fd);
+
+	if (!id)
+		return fd < 0 ? fd : -ENOMEM;
+	record_append(s, record_begin(s, RECORD_UNIX_RESET, f, NULL), id, peer_identity_size(id));
+	return 0;
+}
+
+static int listen_now(void *listener)
+{
+	return listen(*(int *)listener, 1) < 0 ? -errno : 0;
+}
+
+/* Closing a listener resets the connections in its queue. An earlier release saved no identity. */
+int unix_reset_restore(int fd, const struct record *r, const uint8_t *data)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
 	_close_ int listener = socket(AF_UNIX, sockopt_get(fd, SOL_SOCKET, SO_TYPE) | SOCK_CLOEXEC, 0);
+	_free_ struct peer_identity *peer = identity_in(r, data);
 
-	if (listener < 0 || bind(listener, &any, sizeof(any.sa_family)) < 0 || listen(listener, 1) < 0)
+	if (listener < 0 || bind(listener, &any, sizeof(any.sa_family)) < 0)
 		return -errno;
-	return connect_as(fd, listener, 0, 0);
+	return peer_identity_call(peer ?: &peer_nobody, listen_now, &listener)
+		       ?: connect_as(fd, listener, &peer_nobody);
 }

@@ -50,11 +50,21 @@ static const struct ckpt_fd *own_peer(const struct sockets *s, const struct ckpt
 	return unix_peer(f->socket.inode, &peer) == 0 ? sockets_find(s, peer) : NULL;
 }
 
+static bool has_address(int fd)
+{
+	struct sockaddr_un own;
+	socklen_t len = sizeof(own);
+
+	return getsockname(fd, (struct sockaddr *)&own, &len) == 0 && len > sizeof(own.sun_family);
+}
+
 bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLRDHUP};
 
-	return !(poll(&p, 1, 0) == 1 && p.revents & POLLRDHUP) && (!is_connected(fd) || own_peer(s, f));
+	if (poll(&p, 1, 0) == 1 && p.revents & POLLRDHUP)
+		return false;
+	return is_connected(fd) ? own_peer(s, f) != NULL : has_address(fd);
 }
 
 bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd)
@@ -156,6 +166,7 @@ static size_t start_len(size_t len)
 static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, struct iovec *iov, bool creds)
 {
 	const struct ckpt_fd *peer = is_connected(fd) ? own_peer(s, f) : NULL;
+	bool own = false, foreign = false; /* the kinds of named senders */
 
 	if (!peer && !s->names)
 		list_names(s);
@@ -163,18 +174,22 @@ static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, st
 		struct message m = {.data = *iov};
 		struct sent sent = {.has_creds = creds};
 		int err = receive(fd, &m, MSG_PEEK);
+		const struct ckpt_fd *sender;
 
 		close_rights(&m);
 		if (err)
-			return;
+			break;
+		sender = peer ?: find_sender(s, &m.from);
+		own |= sender != NULL;
+		foreign |= !sender && m.from.len > sizeof(m.from.un.sun_family);
 		sent.len = (uint32_t)m.data.iov_len;
 		sent.creds = (struct ucred){inner_sender(m.creds.pid), m.creds.uid, m.creds.gid};
 		memcpy(sent.start, iov->iov_base, start_len(sent.len));
 		if (sent.len)
-			record_append(s,
-				      record_begin(s, RECORD_UNIX_SENDER, f, peer ?: find_sender(s, &m.from)),
-				      &sent, sizeof(sent));
+			record_append(s, record_begin(s, RECORD_UNIX_SENDER, f, sender), &sent, sizeof(sent));
 	}
+	if (!peer && s->relayed)
+		unix_held_add(f, own, foreign);
 }
 
 int unix_senders_save(struct sockets *s, const struct ckpt_fd *f)
@@ -280,6 +295,16 @@ static int rotate_all(int fd, int sender, const struct sent *sent)
 	return err;
 }
 
+static struct sent sent_in(const struct holders_by_pid *h, const uint8_t *data)
+{
+	struct sent sent;
+
+	memcpy(&sent, data, sizeof(sent));
+	/* The application sees our PID as 0, like that of any outside process. */
+	sent.creds.pid = record_host_pid(h, sent.creds.pid) ?: getpid();
+	return sent;
+}
+
 int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
 			const uint8_t *data)
 {
@@ -290,13 +315,47 @@ int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, cons
 
 	if (r->len < sizeof(sent))
 		return -EPROTO;
-	memcpy(&sent, data, sizeof(sent));
-	/* The application sees our PID as 0, like that of any outside process. */
-	sent.creds.pid = record_host_pid(h, sent.creds.pid) ?: getpid();
+	/* An earlier release also saved records for a socket that nothing can send to. */
+	if (!is_connected(fd) && !has_address(fd))
+		return 0;
+	sent = sent_in(h, data);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
 	sockopt_set(sender, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 4); /* the buffer may be full */
 	err = rotate_all(fd, sender, &sent);
 	sockopt_set(sender, SOL_SOCKET, SO_SNDBUFFORCE, size / 2);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, offset);
 	return err;
+}
+
+/* ---- datagrams that CRIU does not restore ---- */
+
+bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *data, struct iovec datagram)
+{
+	struct record unsent = *r;
+	struct sent sent;
+	size_t record;
+
+	if (!r->other.pid || r->len < sizeof(sent))
+		return false;
+	memcpy(&sent, data, sizeof(sent));
+	if (sent.len != datagram.iov_len || memcmp(sent.start, datagram.iov_base, start_len(sent.len)) != 0)
+		return false;
+	unsent.kind = RECORD_UNIX_UNSENT;
+	record = record_copy(s, &unsent);
+	record_append(s, record, &sent, sizeof(sent));
+	record_append(s, record, datagram.iov_base, datagram.iov_len);
+	return true;
+}
+
+int unix_unsent_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
+			const uint8_t *data)
+{
+	struct message m = {0};
+	struct sent sent;
+
+	if (r->len < sizeof(sent))
+		return -EPROTO;
+	sent = sent_in(h, data);
+	m.data = (struct iovec){(void *)(data + sizeof(sent)), r->len - sizeof(sent)};
+	return send_to(fd, sender, &m, sent.has_creds ? &sent.creds : NULL);
 }

@@ -16,6 +16,7 @@ void check_tasks(struct check *c);
 /*
  * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. An
  * optional "protection" names state that must not migrate to a target of an earlier release.
+ * "unix_peers" is true if they have UNIX connections or listeners, whose credentials such a target loses.
  */
 json_t *ckpt_tasks_placement(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */

@@ -32,6 +32,7 @@ $(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-
 $(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
+$(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
 $(call fuzzer,rules,userland/lib/proto/app_rules.c,-ljansson)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \

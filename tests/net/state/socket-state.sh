@@ -22,12 +22,13 @@ lists()
 	done
 }
 
-step "the state survives two migrations"
+step "the state survives three migrations"
 sockets_start $ALL $VIP
 on n1 netctl migrate sockets n2 --dry-run
-on n1 netctl migrate sockets n2
-on n1 netctl migrate sockets n1 | tee "$TMP/out"
-assert_fails 1 grep "^note: .* socket:" "$TMP/out"
+for node in n2 n1 n2; do
+	on n1 netctl migrate sockets $node
+done | tee "$TMP/out"
+assert_fails 1 grep -E "^note: .*( socket:|lost|cannot restore)" "$TMP/out"
 sockets_verify
 
 step "state that cannot be migrated is refused before the freeze"

@@ -9,9 +9,11 @@ import errno, os, select, signal, struct, sys, time
 from socket import *
 
 SO_ZEROCOPY, MSG_ZEROCOPY, SO_PASSPIDFD, SO_PEEK_OFF, SO_LOCK_FILTER, UDP_CORK = 60, 0x4000000, 76, 42, 44, 1
+SO_PEERGROUPS = 59
 RECVERR = {AF_INET: (IPPROTO_IP, 11), AF_INET6: (IPPROTO_IPV6, 25)}
 LOCAL = {AF_INET: "127.0.0.1", AF_INET6: "::1"}
 DIR = "/run/socket-states/"
+USER = (4242, 4243, 4244, 4245)  # the UID, the GID and two groups
 groups = {}
 
 
@@ -69,6 +71,23 @@ def caller(name, kind=SOCK_STREAM):
     s = unix(kind)
     s.connect(name)
     return s
+
+
+def as_user(fn, *args):
+    own_groups = os.getgroups()
+    os.setgroups(USER[2:])
+    os.setegid(USER[1])
+    os.seteuid(USER[0])
+    result = fn(*args)
+    os.seteuid(0)
+    os.setegid(0)
+    os.setgroups(own_groups)
+    return result
+
+
+def peer_ids(s):
+    ids = s.getsockopt(SOL_SOCKET, SO_PEERCRED, 12)[4:] + s.getsockopt(SOL_SOCKET, SO_PEERGROUPS, 64)
+    return struct.unpack("%di" % (len(ids) // 4), ids)
 
 
 # ---- Pending errors ----
@@ -167,10 +186,11 @@ def error_queue(family):
 
 @case("errors", SOCK_STREAM, SOCK_SEQPACKET)
 def unix_reset(kind):
-    s, peer = socketpair(AF_UNIX, kind)
+    s, peer = as_user(socketpair, AF_UNIX, kind)
     s.send(b"never read")
     peer.close()
     yield
+    same(peer_ids(s), USER)
     same([outcome(s.recv, 1), outcome(s.recv, 1)], ["ECONNRESET", b""])
 
 
@@ -201,14 +221,10 @@ def backlog_of_user():
     """The listener's path is gone, so only its file leads to it."""
     server = listener(DIR + "user")
     os.chmod(DIR + "user", 0o777)
-    os.setegid(4243)
-    os.seteuid(4242)
-    client = caller(DIR + "user")
-    os.seteuid(0)
-    os.setegid(0)
+    client = as_user(caller, DIR + "user")
     os.unlink(DIR + "user")
     yield
-    same(struct.unpack("3i", server.accept()[0].getsockopt(SOL_SOCKET, SO_PEERCRED, 12))[1:], (4242, 4243))
+    same(peer_ids(server.accept()[0]), USER)
 
 
 @case("unread")

@@ -173,6 +173,10 @@ int socket_state_patch(const char *)
 {
 	return 0;
 }
+int peer_plan_prepare(const char *, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
 void ckpt_polls_patch(const char *)
 {
 }

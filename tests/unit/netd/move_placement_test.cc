@@ -52,4 +52,6 @@ TEST(Placement, ReportsATargetOfAnEarlierRelease)
 	EXPECT_NE(std::string::npos, notes("{}", "").find("earlier release"));
 	EXPECT_EQ("refused", notes(R"({"protection": "locks"})", ""));
 	EXPECT_EQ("", notes(R"({"protection": "locks"})", "{}"));
+	EXPECT_NE(std::string::npos, notes(R"({"unix_peers": true})", "{}").find("SO_PEERCRED"));
+	EXPECT_EQ("", notes(R"({"unix_peers": true})", R"({"unix_peers": true})"));
 }

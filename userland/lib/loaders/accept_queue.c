@@ -42,7 +42,8 @@ int accept_queue_each(pid_t pid, ino_t listener, accept_queue_fn *fn, void *arg)
 	if (!prog)
 		prog = accept_queue__open_and_load();
 	err = prog ? run(prog, pid, listener) : -errno;
-	for (size_t at = 0; !err && at < prog->bss->used; at += sizeof(c) + c.bytes) {
+	for (size_t at = 0; !err && at < prog->bss->used;
+	     at += sizeof(c) + c.bytes + c.groups * sizeof(__u32)) {
 		memcpy(&c, prog->bss->records + at, sizeof(c));
 		fn(arg, &c, prog->bss->records + at + sizeof(c));
 	}

@@ -8,6 +8,7 @@
 
 #include "bpf/migrate/accept_queue.h"
 
+/* The groups follow the messages. */
 typedef void accept_queue_fn(void *arg, const struct waiting_connection *c, const uint8_t *messages);
 
 /*

@@ -20,8 +20,8 @@ static json_t *read_list(const char *path)
 
 json_t *move_placement_online(void)
 {
-	return json_pack("{so* so*}", "cpus", read_list("/sys/devices/system/cpu/online"), "nodes",
-			 read_list("/sys/devices/system/node/online"));
+	return json_pack("{sb so* so*}", "unix_peers", 1, "cpus", read_list("/sys/devices/system/cpu/online"),
+			 "nodes", read_list("/sys/devices/system/node/online"));
 }
 
 static bool list_has(const char *list, json_int_t number)
@@ -81,6 +81,11 @@ static void check_old_target(json_t *refusals, json_t *notes, const char *protec
 
 void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online)
 {
+	if (json_is_true(json_object_get(used, "unix_peers")) && !json_object_get(online, "unix_peers"))
+		add_entry(notes,
+			  json_string("the target node runs an earlier release, on which SO_PEERCRED of the "
+				      "program's UNIX sockets reports user root"),
+			  "upgrade that node first if the program checks the credentials of its peers");
 	if (!online) {
 		check_old_target(refusals, notes, json_string_value(json_object_get(used, "protection")));
 		return;

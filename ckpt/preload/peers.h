@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_CKPT_PRELOAD_PEERS_H
+#define SSI_CKPT_PRELOAD_PEERS_H
+
+/* During a dump, saves the identity that a connected or listening UNIX socket reports. */
+void peers_save(int sock);
+/* In a restored process that has no files yet, creates the connections that must report its PID. */
+int peers_create(int images);
+
+#endif

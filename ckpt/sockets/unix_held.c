@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Keeps the senders of the datagrams that the application has sent to its own socket, if ssi-streams holds
+ * that socket on the home node. ssi-streams delivers datagrams through a proxy with the sender's name, but the
+ * application's own sender already has that name.
+ */
+#include "ckpt/sockets/state.h"
+#include "ckpt/sockets/state_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+/* ---- source ---- */
+
+static struct queue {
+	uint32_t inode;
+	int fd;
+	bool own, foreign; /* the kinds of named senders */
+	bool stays;	   /* ssi-streams relays the datagrams */
+	size_t drain;	   /* the number of datagrams that migrate in the images instead */
+} *queues;
+static size_t n_queues, queues_size;
+
+void unix_held_add(const struct ckpt_fd *f, bool own, bool foreign)
+{
+	queues = grow(queues, &queues_size, n_queues * sizeof(*queues), sizeof(*queues));
+	queues[n_queues++] = (struct queue){
+		.inode = (uint32_t)f->socket.inode, .fd = fds_get(f), .own = own, .foreign = foreign};
+}
+
+bool socket_state_takes_datagrams(uint32_t inode, size_t n)
+{
+	for (size_t i = 0; i < n_queues; i++) {
+		struct queue *q = &queues[i];
+
+		if (q->inode != inode)
+			continue;
+		q->stays = !q->own || q->foreign || q->fd < 0;
+		q->drain = q->stays ? 0 : n;
+		return !q->stays;
+	}
+	return false;
+}
+
+bool socket_state_loses_senders(void)
+{
+	for (size_t i = 0; i < n_queues; i++)
+		if (queues[i].stays ? queues[i].own : queues[i].foreign)
+			return true;
+	return false;
+}
+
+void unix_held_release(bool drain)
+{
+	while (n_queues) {
+		struct queue *q = &queues[--n_queues];
+
+		while (drain && q->drain--)
+			recv(q->fd, NULL, 0, MSG_DONTWAIT);
+		close_fd(&q->fd);
+	}
+}
+
+/* ---- target ---- */
+
+struct rewriting {
+	struct sockets to;
+	uint32_t inode;
+	struct iovec *next, *end; /* the datagrams, in the order of the socket's records */
+};
+
+static int rewrite_record(void *rewriting, const struct record *r, const uint8_t *data)
+{
+	struct rewriting *w = rewriting;
+
+	if (r->kind != RECORD_UNIX_SENDER || r->socket.inode != w->inode) {
+		record_append(&w->to, record_copy(&w->to, r), data, r->len);
+	} else if (w->next < w->end) {
+		if (unix_unsent_add(&w->to, r, data, *w->next))
+			w->next->iov_base = NULL;
+		w->next++;
+	}
+	return 0;
+}
+
+int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
+{
+	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
+	int err = records_each(dir, rewrite_record, &w) ?: records_write(&w.to, dir);
+
+	sockets_free(&w.to);
+	return err;
+}

@@ -49,19 +49,27 @@ end()
 	wait_for "the end of $case" 20 gone
 }
 
+nothing_lost() { assert_eq "$(jq -r '.[0].notes[] | select(.lost) | .reason' "$TMP/out")" "" "$case, losses $at"; }
+
 move()
 {
 	at="after the move to $1"
-	on n1 netctl migrate "$case" "$1" >/dev/null 2>"$TMP/err" || fail "$case, to $1: $(cat "$TMP/err")"
+	on n1 netctl migrate "$case" "$1" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, to $1: $(cat "$TMP/out" "$TMP/err")"
+	nothing_lost
 }
 
+# Verification uses up some states and recreates them. It therefore follows three migrations, of which the
+# last two dump restored state. The later migrations take state that was created away from the home node.
 moves()
 {
-	local to
-	for to in n2 $(! full || echo n3) n1; do
-		move "$to"
-		look
-	done
+	move n2
+	move n1
+	move n2
+	look
+	full || return 0
+	move n3
+	move n1
+	look
 }
 
 restarts()
@@ -71,9 +79,10 @@ restarts()
 		at="after checkpoint $i"
 		on n1 netctl checkpoint "$case" "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
 		wait_for "the end of $case" 20 gone
-		on n1 netctl restart "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
-		look
+		on n1 netctl restart "/share/saved-$case" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/out" "$TMP/err")"
+		nothing_lost
 	done
+	look
 }
 
 # refused_as PATTERN: check that --dry-run and the migration both fail with PATTERN and leave the program

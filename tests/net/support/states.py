@@ -154,6 +154,46 @@ def job():
         until(lambda: stat(child)[0] == "S")
 
 
+def continued():
+    """Continued children, of which wait() has reported one. Nobody receives another SIGCHLD or SIGCONT."""
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD, signal.SIGCONT])
+    r, w = os.pipe()
+
+    def receive_sigcont():
+        threading.Thread(target=time.sleep, args=(1000,), daemon=True).start()
+        while True:
+            os.write(w, b"x")
+            signal.sigwait([signal.SIGCONT])
+
+    def parent():
+        children = [sleeper(receive_sigcont) for _ in range(2)]
+        same(os.read(r, 1) + os.read(r, 1), b"xx")
+        while True:
+            for child in children:
+                os.kill(child, signal.SIGSTOP)
+                os.waitpid(child, os.WUNTRACED)
+                os.kill(child, signal.SIGCONT)
+                os.read(r, 1)
+            os.waitpid(children[0], os.WCONTINUED)
+            signal.sigtimedwait([signal.SIGCHLD], 0)
+            theirs.send(b"ready")
+            theirs.recv(1)
+            for child in children:
+                asleep(child)
+            found = [os.waitpid(child, os.WCONTINUED | os.WUNTRACED | os.WNOHANG) for child in children]
+            theirs.send(repr(([status for _, status in found], signal.sigpending(), select.select([r], [], [], 0)[0])).encode())
+
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    theirs.settimeout(None)
+    sleeper(parent)
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    while True:
+        same(ours.recv(100), b"ready")
+        yield
+        ours.send(b"?")
+        same(ours.recv(100), b"([0, 65535], set(), [])", "reports, pending signals and further SIGCONT")
+
+
 def zombie():
     while True:
         pid = os.fork()
@@ -513,6 +553,106 @@ def pairs():
         os.close(fds[0])
 
 
+def closed_pair():
+    """Unread datagrams in a socket pair whose other end is closed."""
+    while True:
+        reader, writer = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
+        writer.send(b"one")
+        writer.send(b"two")
+        writer.close()
+        yield
+        reader.setblocking(False)
+        same([reader.recv(9), reader.recv(9)], [b"one", b"two"])
+        same(libc.send(reader.fileno(), b"x", 1, 0) and ctypes.get_errno(), errno.ECONNREFUSED, "the error of send()")
+
+
+def senders():
+    """Unread datagrams from the program's own unconnected sockets, which can be answered."""
+    os.makedirs("/run/state-senders", exist_ok=True)
+    names = [b"\0state-server", "/run/state-senders/client", b"\0state-client", None]
+    server, *clients = socks = [socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in names]
+    for s, name in zip(socks, names[:-1]):
+        s.bind(name)
+    while True:
+        for i, client in enumerate(clients):
+            client.sendto(b"request %d" % i, names[0])
+        yield
+        same(sorted((server.recvfrom(99) for _ in clients), key=lambda got: got[0]),
+             [(b"request %d" % i, name) for i, name in enumerate(names[1:])])
+        for client, name in zip(clients, names[1:-1]):
+            server.sendto(b"reply", name)
+            same(client.recv(99), b"reply")
+        same(select.select([server], [], [], 0)[0], [], "duplicates")
+
+
+def as_user(uid, fn):
+    """Call fn with this effective UID, and with a GID and groups that are derived from it."""
+    groups = os.getgroups()
+    os.setgroups([uid + 2, uid + 3])
+    os.setegid(uid + 1)
+    os.seteuid(uid)
+    try:
+        return fn()
+    finally:
+        os.seteuid(0)
+        os.setegid(0)
+        os.setgroups(groups)
+
+
+def peer(s):
+    """Return the PID, UID, GID and groups of a UNIX socket's peer."""
+    SO_PEERGROUPS = 59
+    groups = array.array("I", s.getsockopt(socket.SOL_SOCKET, SO_PEERGROUPS, 64))
+    return struct.unpack("3i", s.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)) + tuple(groups)
+
+
+def credentials():
+    """The peers of connections and socket pairs, which are this process, a child, or a child that has exited."""
+    SO_PEERPIDFD = 77
+    name, socks = "\0state-credentials", {}
+    server = socket.socket(socket.AF_UNIX)
+    server.bind(name)
+    as_user(1000, server.listen)
+
+    def connect(uid):
+        s = socket.socket(socket.AF_UNIX)
+        as_user(uid, lambda: s.connect(name))
+        return s
+
+    def create(uid):
+        made = [connect(uid), *as_user(uid, socket.socketpair)]
+        socket.send_fds(theirs, [b"x"], [s.fileno() for s in made])
+
+    ours, theirs = socket.socketpair()
+    for kind, uid in ("live", 2000), ("exited", 3000):
+        child = sleeper(lambda: create(uid), server.close)
+        for i, fd in enumerate(socket.recv_fds(ours, 1, 3)[1]):
+            socks[kind, i] = socket.socket(fileno=fd)
+        socks[kind, "accepted"] = server.accept()[0]
+    os.kill(child, signal.SIGKILL)
+    os.waitpid(child, 0)
+    for kind in socket.SOCK_STREAM, socket.SOCK_DGRAM, socket.SOCK_SEQPACKET:
+        socks[kind, 0], socks[kind, 1] = as_user(4000, lambda: socket.socketpair(socket.AF_UNIX, kind))
+        socks[kind, "closed"] = as_user(5000, lambda: socket.socketpair(socket.AF_UNIX, kind))[0]
+    socks["own"], socks["own", "accepted"] = connect(0), server.accept()[0]
+    unconnected = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+
+    def look():
+        found = {key: peer(s) for key, s in socks.items()}
+        found["listener"] = peer(connect(0))[1:]
+        server.accept()
+        for kind in "live", "exited":
+            socks[kind, 0].send(b"x")
+            same(socks[kind, "accepted"].recv(9), b"x")
+        pidfd = socks["live", "accepted"].getsockopt(socket.SOL_SOCKET, SO_PEERPIDFD)
+        signal.pidfd_send_signal(pidfd, 0)
+        os.close(pidfd)
+        assert struct.unpack("3i", unconnected.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[1], "the peer is root"
+        return found
+
+    yield from unchanged(look)
+
+
 def unix():
     """A listening UNIX socket with a path, and a connected client."""
     os.makedirs("/run/state-unix", exist_ok=True)
@@ -751,8 +891,8 @@ def sandbox_ipc():
 
 def many():
     """The most revealing cases, combined in one program."""
-    cases = [case() for case in (daemon, adopted, job, pending, deleted_directory, lock_flock, pairs, terminal, pager, no_descriptors, udp,
-                                 groups, ipc, sandbox_network)]
+    cases = [case() for case in (daemon, adopted, job, continued, pending, deleted_directory, lock_flock, terminal, pager, no_descriptors,
+                                 credentials, pairs, closed_pair, senders, udp, groups, ipc, sandbox_network)]
     for case in cases:
         next(case)
     while True:

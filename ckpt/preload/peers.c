@@ -116,14 +116,27 @@ static int start_listening(void *arguments)
 	return syscall(SYS_listen, sock_and_backlog[0], sock_and_backlog[1]) < 0 ? -errno : 0;
 }
 
+static int listen_as(const struct peer_job *job, int sock)
+{
+	return peer_identity_call(peer_plan_identity(&plan, &job->actor[0]), start_listening,
+				  (int[]){sock, job->argument});
+}
+
+int peers_listen_again(int sock, unsigned int inode)
+{
+	for (size_t i = 0; i < plan.n; i++)
+		if (plan.job[i].kind == PEER_LISTENER && plan.job[i].inode == inode)
+			return listen_as(&plan.job[i], sock);
+	return 0;
+}
+
 EXPORTED int listen(int sock, int backlog)
 {
 	const struct peer_job *job = job_of(backlog);
 
 	if (!job || !is_unix(sock))
 		return (int)syscall(SYS_listen, sock, backlog);
-	return result_of(peer_identity_call(peer_plan_identity(&plan, &job->actor[0]), start_listening,
-					    (int[]){sock, job->argument}));
+	return result_of(listen_as(job, sock));
 }
 
 EXPORTED int shutdown(int sock, int how)

@@ -15,6 +15,7 @@
 
 #include "ckpt/criu/criu.h"
 #include "ckpt/events/proc_files.h"
+#include "ckpt/preload/peers.h"
 #include "ckpt/task/restore.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -82,6 +83,13 @@ static int resume_late(int pid)
 	return 0;
 }
 
+static int restore_socket(int inode)
+{
+	_close_ int fd = restore_unix(inode);
+
+	return fd < 0 ? fd : peers_listen_again(fd, (unsigned int)inode) ?: take_fd(fd);
+}
+
 static int begin(int stage)
 {
 	(void)stage;
@@ -107,7 +115,7 @@ EXPORTED struct {
 	.version = PLUGIN_VERSION,
 	.max_hooks = HOOKS,
 	.hooks = {[DUMP_UNIX] = (void *)dump_unix,
-		  [RESTORE_UNIX] = (void *)restore_unix,
+		  [RESTORE_UNIX] = (void *)restore_socket,
 		  [RESTORE_FILE] = (void *)restore_file,
 		  [RESUME_LATE] = (void *)resume_late},
 };

@@ -57,6 +57,12 @@ static uint64_t field(const struct sock *s, unsigned int number)
 	return criu_field(s->entry, number).value;
 }
 
+/* CRIU describes another program's socket as a listening datagram socket. */
+static bool is_listener(const struct sock *s)
+{
+	return field(s, UNIX_STATE) == TCP_LISTEN && field(s, UNIX_TYPE) != SOCK_DGRAM;
+}
+
 static int by_inode(const void *a, const void *b)
 {
 	const struct sock *x = a, *y = b;
@@ -71,7 +77,7 @@ static struct sock *find(const struct planning *p, uint64_t inode)
 	return p->n ? bsearch(&key, p->sock, p->n, sizeof(key), by_inode) : NULL;
 }
 
-/* Omits the sockets of other programs and those that ssi-streams provides. */
+/* Omits the sockets of other programs and the connections that ssi-streams provides. */
 static int read_sockets(struct planning *p)
 {
 	struct rpc_reader all, entry;
@@ -84,7 +90,7 @@ static int read_sockets(struct planning *p)
 		struct sock s = {.entry = criu_field(entry, ENTRY_UNIX).bytes,
 				 .identity = PEER_IDENTITY_NOBODY};
 
-		if (!s.entry.at || field(&s, UNIX_USE))
+		if (!s.entry.at || (field(&s, UNIX_USE) && !is_listener(&s)))
 			continue;
 		s.inode = (uint32_t)field(&s, UNIX_INODE);
 		p->sock = grow(p->sock, &p->size, p->n * sizeof(s), sizeof(s));
@@ -131,6 +137,7 @@ static struct peer_actor actor_of(const struct planning *p, const struct sock *s
 static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *first, struct sock *second)
 {
 	struct peer_job job = {.kind = kind,
+			       .inode = first->inode,
 			       .argument =
 				       (int)field(first, kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE),
 			       .worker = getpid(),
@@ -184,7 +191,7 @@ static int add_socket(struct planning *p, struct sock *s)
 
 	if (s->mark)
 		return 0;
-	if (field(s, UNIX_STATE) == TCP_LISTEN)
+	if (is_listener(s))
 		return add_job(p, PEER_LISTENER, s, NULL);
 	if (field(s, UNIX_PEER))
 		return peer && peer != s && field(peer, UNIX_PEER) == s->inode ? add_connection(p, s, peer)

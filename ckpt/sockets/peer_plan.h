@@ -32,7 +32,7 @@
 #define PEER_IDENTITY_NOBODY UINT32_MAX
 
 enum peer_job_kind {
-	PEER_LISTENER,	  /* CRIU's own listen() runs with the identity */
+	PEER_LISTENER,	  /* the process that receives the socket listens with the identity */
 	PEER_PAIR,	  /* both ends report the same identity */
 	PEER_CLOSED_PAIR, /* the same, for a datagram socket whose other end is closed */
 	PEER_CONNECTION,  /* the first actor listens, and the second connects and accepts */
@@ -40,6 +40,7 @@ enum peer_job_kind {
 
 struct peer_job {
 	uint32_t kind;
+	uint32_t inode;	  /* of the first socket, on the source */
 	int32_t argument; /* the value that the mark replaces */
 	int32_t worker, mailbox[2];
 	/* End i reports the identity of actor i. */

@@ -253,6 +253,8 @@
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
  *   restorer    CRIU is waiting for the images, or is slow to start, or has exited; see `recv`.
  *   unrestored  {"error"}: the restored processes died before they ran.
+ *   loss        {"notes"}: the application has lost state, and netd reports that in the result of the
+ *               current operation. See lib/proto/loss_note.h.
  *   stdio-lost  {"node"}: the stdio stream broke. "node" is that of the last `moved`, or "" if the
  *               other end never replied. netd must send `stdio` and `moved` with a new stream.
  *               Until then, the application's supervisor repeats the event every second.
@@ -320,6 +322,7 @@ enum supervisor_state {
 	X(SUPERVISOR_SAYS_RESTORER, "restorer")     \
 	X(SUPERVISOR_SAYS_UNRESTORED, "unrestored") \
 	X(SUPERVISOR_SAYS_STDIO_LOST, "stdio-lost") \
+	X(SUPERVISOR_SAYS_LOSS, "loss")             \
 	X(SUPERVISOR_SAYS_HEALTH, "health")
 
 enum supervisor_event {

@@ -13,6 +13,7 @@
 #include "userland/netd/apps/freeze.h"
 #include "userland/netd/apps/pause.h"
 #include "userland/netd/apps/underway.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
@@ -146,6 +147,9 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		break;
 	case SUPERVISOR_SAYS_UNRESTORED:
 		move_target_unrestored(n, app, json_string_value(json_object_get(event, "error")) ?: "?");
+		break;
+	case SUPERVISOR_SAYS_LOSS:
+		losses_add(app, event);
 		break;
 	case SUPERVISOR_SAYS_HEALTH:
 	case SUPERVISOR_SAYS_UNPAUSED:

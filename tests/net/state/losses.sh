@@ -1,0 +1,69 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check-full
+# Verifies that state which is lost after the check appears in the result of the command, whether the source's
+# supervisor, the target's supervisor or the target's netd notices the loss.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+
+start()
+{
+	on n1 ssi-run --detach --name "$1" python3 -c "from socket import *
+import signal
+$2
+open('/share/$1.ready', 'w').close()
+signal.pause()" >/dev/null
+	wait_for "$1 is ready" 20 test -e "$NETDIR/share/$1.ready"
+}
+gone() { [ "$(get n1 apps 'map(select(.app == "'"$1"'")) | length')" = 0 ]; }
+lost() { jq -r '.[0].notes[] | select(.lost) | .reason'; }
+
+step "the target cannot open the log file"
+NO_LOG='output is discarded, because its log file cannot be opened: Is a directory'
+on n2 mkdir -p /run/netssi/log/idle.log
+start idle pass
+assert_match "$(on n1 netctl migrate idle n2)" "note: .*$NO_LOG; repair"
+assert_eq "$(on n1 netctl migrate idle n1 --json | lost)" "" "the losses of the next migration"
+assert_match "$(on n1 netctl migrate idle n2 --json | lost)" "$NO_LOG"
+
+step "a restore reports the same loss"
+on n2 netctl checkpoint idle /share/saved
+wait_for "the application exits" 20 gone idle
+assert_match "$(on n2 netctl restore /share/saved)" "note: .*$NO_LOG"
+on n1 netctl migrate idle n1
+
+step "a drain reports it too"
+assert_match "$(on n1 netctl drain n1)" "note: idle: .*$NO_LOG"
+on n1 netctl resume n1
+
+step "the source cannot keep the senders of datagrams from both inside and outside the application"
+start mixed 'server, client = socket(AF_UNIX, SOCK_DGRAM), socket(AF_UNIX, SOCK_DGRAM)
+server.bind("\0server")
+client.bind("\0inside")
+client.sendto(b"request", "\0server")'
+on n1 python3 -c 'from socket import *
+s = socket(AF_UNIX, SOCK_DGRAM)
+s.bind("\0outside")
+s.sendto(b"request", "\0server")'
+assert_match "$(on n1 netctl migrate mixed n2 --json | lost)" "lost their sender's address"
+
+step "the target's netd cannot reinject all unread datagrams"
+start full 's = socket(AF_INET, SOCK_DGRAM)
+s.setsockopt(SOL_SOCKET, 33, 200 << 20)  # SO_RCVBUFFORCE
+s.bind(("", 7000))'
+wait_get n1 "ports :7000/udp" length 1
+unread() { on n1 ss -Huan 'sport = :7000' | awk '{ print $2 }'; }
+fill()
+{
+	on client python3 -c 'import sys
+from socket import *
+s = socket(AF_INET, SOCK_DGRAM)
+for _ in range(200):
+    s.sendto(b"x" * 60000, (sys.argv[1], 7000))' "$VIP"
+	[ "$(unread)" -gt $((280 << 20)) ] # The kernel counts up to four times the payload.
+}
+wait_for "more datagrams wait than netd reinjects" 60 fill
+assert_match "$(on n1 netctl migrate full n2 --json | lost)" "[0-9]+ bytes of unread datagrams .* exceed the limit"

@@ -34,11 +34,6 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
 const char *ckpt_refusal(json_t *list, char *out, size_t size);
 /*
- * Returns warnings about behaviour that changes after a migration, in the same format. Only the first fd of
- * each kind is listed.
- */
-json_t *ckpt_notes(const pid_t *pids);
-/*
  * Returns the resources that the target must provide, except files in the `data` directories. The caller
  * frees the result. The keys are:
  *

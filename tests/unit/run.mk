@@ -37,7 +37,6 @@ $(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files
 $(call gtest,ckpt_pipes_test,tests/unit/ckpt/ckpt_pipes_test.cc ckpt/external/pipes.c \
 	ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
 	ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf -lz)
-$(call gtest,ckpt_notes_test,tests/unit/ckpt/ckpt_notes_test.cc ckpt/check/notes.c ckpt/proc/fds.c,-ljansson)
 $(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/proctree.c \
 	ckpt/check/proctree_images.c ckpt/check/proctree_kernel.c ckpt/sockets/open.c ckpt/sockets/conns.c \
 	ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf \

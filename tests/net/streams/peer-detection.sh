@@ -36,17 +36,14 @@ assert_fails 1 grep note: "$TMP/dry"
 on n1 netctl migrate way n2
 assert_eq "$(on client nc -w 30 $VIP 7403 </dev/null | xargs)" "pipe tcp unix"
 
-step "an accepted UNIX connection inside the application loses SO_PEERCRED, which does not block migration"
+step "an accepted UNIX connection inside the application neither blocks migration nor causes a note"
 on n1 ssi-run --detach --name peer python3 -c 'import socket, time
 s = socket.socket(socket.AF_UNIX); s.bind("\0peer"); s.listen()
 near = socket.socket(socket.AF_UNIX); near.connect("\0peer"); far, _ = s.accept()
 tcp = socket.create_server(("", 7404)); time.sleep(10000)'
 wait_get n3 "ports :7404" length 1
 on n1 netctl migrate peer n2 --dry-run >"$TMP/dry"
-assert_match "$(cat "$TMP/dry")" 'note: pid [0-9]+ fd [0-9]+.*SO_PEERCRED'
-assert_eq "$(grep -c " : " "$TMP/dry" || :)" 0 "notes with a space before the colon"
-on n1 netctl migrate peer n2 --dry-run --json >"$TMP/json"
-jq -e '.[0] | .refusals == [] and (.notes | length == 1)' "$TMP/json" >/dev/null
+assert_fails 1 grep SO_PEERCRED "$TMP/dry"
 on n1 netctl migrate peer n2
 on n1 netctl signal peer KILL
 

@@ -132,7 +132,7 @@ static void omit_proxied(json_t *files, json_t *parted)
 static json_t *inspect_files(const pid_t *pids, json_t *parted, bool with_notes, bool checkpoint)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
-	json_t *notes = with_notes ? ckpt_notes(pids) : NULL;
+	json_t *notes = with_notes ? json_array() : NULL;
 	json_t *refusals = scan_blockers(pids, true, parted, notes, checkpoint);
 
 	return json_pack("{so so so*}", "refusals", refusals, "files",

@@ -16,9 +16,9 @@
 #include "move_fastpath.h"
 #include "move_source.h"
 #include "userland/netd/moves/check/move_placement.h"
-#include "userland/lib/util/log.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_image.h"
@@ -424,7 +424,8 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	log_warn("migration of %s: cannot notify the application: %s", s->app, answer_why(status, error));
+	loss_report(s->app, "check the program if it must prepare for a migration",
+		    "cannot notify the application of the migration: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 

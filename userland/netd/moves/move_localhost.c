@@ -8,8 +8,8 @@
 #include "bpf/loopback/loopback_call.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/homes.h"
@@ -210,7 +210,8 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 		return STEP_CONTINUES;
 	if (json_array_size(json_object_get(s->checked, "parted")))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
-	log_warn("migration of %s: cannot relay local connections: %s", s->app, answer_why(status, error));
+	loss_report(s->app, "see `netctl check`", "cannot relay the application's local connections: %s",
+		    answer_why(status, error));
 	s->streams = false;
 	return STEP_CONTINUES;
 }

@@ -686,6 +686,18 @@ static void add_image(json_t *files)
 		add_file(&(struct files){.list = files}, image_root.file, &st, false, NULL);
 }
 
+/* The target reports an executable that will have another path there. */
+static void add_executable(json_t *files, pid_t pid)
+{
+	char link[64], key[1 + PATH_MAX] = "^";
+
+	snprintf(link, sizeof(link), "/proc/%d/exe", pid);
+	if (readlink(link, key + 1, PATH_MAX - 1) <= 0)
+		return;
+	check_cut_deleted(key + 1);
+	json_object_set_new(files, key, json_object());
+}
+
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
 {
 	json_t *created = runfiles_survey(&(struct check){.pids = pids, .data = data}), *file;
@@ -783,6 +795,8 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	check_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);
+	for (const pid_t *p = pids; p && *p && !image_root.file; p++)
+		add_executable(files, *p);
 	add_image(files);
 	trim_to_size(files);
 	return files;

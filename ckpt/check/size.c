@@ -2,7 +2,6 @@
 /* See size.h. */
 #include "ckpt/check/size.h"
 
-#include <ftw.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -10,17 +9,12 @@
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/open_sockets.h"
-#include "userland/lib/util/clock.h"
 
-#define FEW_FDS	  32   /* so few connections hardly change the downtime */
-#define RECENT_S  2    /* a file that changed this recently will probably change again before the freeze */
-#define WALK_MS	  2000 /* limits the count of a large directory that is not cached */
-#define WALK_DIRS 16   /* directories that nftw() may keep open */
+#define FEW_FDS 32 /* so few connections hardly change the downtime */
 
 static struct size {
-	json_int_t processes, threads, mappings, descriptors, connections, data_files, data_bytes;
-	int64_t walk_until_ms;
-} size; /* static, because nftw() passes no argument */
+	json_int_t processes, threads, mappings, descriptors, connections;
+} size;
 
 static void count_connection(void *arg, const struct open_socket *s)
 {
@@ -49,25 +43,11 @@ static void count_process(pid_t pid)
 		open_sockets_each(pid, count_connection, NULL);
 }
 
-static int count_file(const char *path, const struct stat *st, int type, struct FTW *where)
-{
-	(void)path;
-	(void)where;
-	size.data_files++;
-	if (type == FTW_F && st->st_ctime + RECENT_S >= time(NULL))
-		size.data_bytes += st->st_size;
-	return monotonic_ms() > size.walk_until_ms;
-}
-
-json_t *ckpt_size(const pid_t *pids, char *const *data)
+json_t *ckpt_size(const pid_t *pids)
 {
 	size = (struct size){0};
 	for (; pids && *pids; pids++)
 		count_process(*pids);
-	size.walk_until_ms = monotonic_ms() + WALK_MS;
-	for (; data && *data; data++)
-		nftw(*data, count_file, WALK_DIRS, FTW_PHYS | FTW_MOUNT);
-	return json_pack("{sI sI sI sI sI sI sI}", "processes", size.processes, "threads", size.threads,
-			 "mappings", size.mappings, "descriptors", size.descriptors, "connections",
-			 size.connections, "data_files", size.data_files, "data_bytes", size.data_bytes);
+	return json_pack("{sI sI sI sI sI}", "processes", size.processes, "threads", size.threads, "mappings",
+			 size.mappings, "descriptors", size.descriptors, "connections", size.connections);
 }

@@ -7,10 +7,9 @@
 #include <sys/types.h>
 
 /*
- * Returns {"processes", "threads", "mappings", "descriptors", "connections", "data_files", "data_bytes"}.
- * "descriptors" excludes the connections, and "data_bytes" is the size of the recently changed files in the
- * directories `data`.
+ * Returns {"processes", "threads", "mappings", "descriptors", "connections"}. "descriptors" excludes the
+ * connections. check_data.h adds the fields for data directories.
  */
-json_t *ckpt_size(const pid_t *pids, char *const *data);
+json_t *ckpt_size(const pid_t *pids);
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/netd/moves/check/move_data.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_images.h"
 #include "move_source.h"
@@ -221,6 +222,8 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
 			    answer_why(status, error));
+	if (over && s->program)
+		move_data_stayed(s->program->data);
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);

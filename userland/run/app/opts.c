@@ -18,6 +18,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/app_rules.h"
@@ -368,8 +369,13 @@ static int add_data(struct run_opts *o, const char *dir)
 	_free_ char *real = data_real(dir);
 	const char *why = real ? check_data_dir(real) : path_error_text(errno);
 	char node[sizeof(o->data_node)] = "", link[PATH_MAX];
+	struct data_departure departure;
 	struct stat st;
 
+	if (!why && data_departure_pending(real, &departure)) {
+		log_err("--data %s: %s; %s", dir, departure.reason, departure.remedy);
+		return -1;
+	}
 	if (!real && data_was_migrated(dir, link, node, sizeof(node)))
 		why = (real = migrated_data_path(link)) ? NULL : path_error_text(errno);
 	if (why)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ckpt/check/check_data.h"
 #include "ckpt/check/size.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/pipes.h"
@@ -152,7 +153,7 @@ static json_t *inspect_size(void)
 				*to++ = *p;
 		*to = 0;
 	}
-	return ckpt_size(pids, migrate_data() ? ckpt_data_real(run.opts.data) : NULL);
+	return ckpt_size(pids);
 }
 
 static json_t *inspect(json_t *args)
@@ -178,6 +179,7 @@ static json_t *inspect(json_t *args)
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
 							root_executed(pids)));
+	ckpt_check_data(pids, migrate_data(), checkpoint, reply);
 	return reply;
 }
 

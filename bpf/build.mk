@@ -56,3 +56,6 @@ $(call bpf_obj,bpf/migrate/tcp_connections.bpf.c)
 
 # Iterator over the connections in the accept queue of a UNIX socket.
 $(call bpf_obj,bpf/migrate/accept_queue.bpf.c)
+
+# Remembers the PID namespaces of exited processes, for ssi-tmpwatch.
+$(call bpf_obj,bpf/migrate/exited.bpf.c)

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/vfs.h>
@@ -119,12 +118,15 @@ static json_t *ask(int sock)
 	return n > 0 ? created_load(answer) : NULL;
 }
 
-/* The queue must be tested first: PID 1 clears the flag before it takes events from the queue. */
+/*
+ * An event passes through the group, ssi-tmpwatch, the connection and PID 1. Each stage shows the event before
+ * the previous one stops showing it, so the stages are tested in that order.
+ */
 static bool is_known_empty(const struct created_shared *s)
 {
-	int queued = 0;
+	struct pollfd stages[] = {{s->fanotify, POLLIN, 0}, {s->busy, POLLIN, 0}, {s->events, POLLIN, 0}};
 
-	return (s->fanotify < 0 || ioctl(s->fanotify, FIONREAD, &queued) == 0) && !queued && s->empty;
+	return poll(stages, sizeof(stages) / sizeof(*stages), 0) == 0 && s->empty;
 }
 
 struct created created_read(const pid_t *pids)
@@ -134,8 +136,7 @@ struct created created_read(const pid_t *pids)
 	json_t *answer;
 
 	if (created_shared && is_known_empty(created_shared))
-		return (struct created){.since_ns = created_shared->since_ns,
-					.incomplete = created_shared->fanotify < 0};
+		return (struct created){.since_ns = created_shared->since_ns};
 	if (!created_shared)
 		sock = fds_get(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
 	answer = ask(created_shared ? CREATED_REQUEST_FD : sock);

@@ -21,14 +21,14 @@
 /* Call before the application starts, with fds 5 and up closed. Fills in the fds to poll. */
 void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS]);
 /* Call after poll(). */
-void created_watch_serve(const struct pollfd polls[CREATED_POLLS]);
+void created_watch_serve(struct pollfd polls[CREATED_POLLS]);
 
 /* ---- queries ---- */
 
 struct created {
 	int64_t since_ns; /* CLOCK_REALTIME when the application arrived on this node */
 	json_t *paths;	  /* maps absolute paths to the identities of the files; may be NULL */
-	bool incomplete;  /* the kernel lacks fanotify, or a limit was reached */
+	bool incomplete;  /* ssi-tmpwatch is not running, or a limit was reached */
 };
 
 /* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */

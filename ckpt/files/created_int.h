@@ -23,8 +23,9 @@
 struct created_shared {
 	char app[NAME_MAX + 1];
 	int64_t since_ns;
-	int fanotify;	   /* -1 if there is none */
-	atomic_bool empty; /* the list is empty, and PID 1 has processed every event that it has read */
+	int fanotify, busy, events; /* the fds from ssi-tmpwatch and the connection to it, or -1 */
+	atomic_bool
+		empty; /* the list is empty and complete, and PID 1 has processed every event that it has read */
 };
 
 extern struct created_shared *created_shared; /* NULL outside PID 1 and the workers */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Tracks the names that the application creates in the temporary directories, with fanotify. This runs in
- * PID 1 of the application's namespace, because fanotify translates the creator's PID for the reader: it is
- * 0 for every process outside the namespace, and not 0 for a process inside, even one that has exited.
+ * PID 1 of the application's namespace, which sees the application's mounts. ssi-tmpwatch delivers only the
+ * events of that namespace; see lib/proto/tmpwatch.h.
  *
  * A tmpfs is watched as a whole. Any other file system may be the root file system, whose events would be
  * too many, so only the temporary directory itself and the directories that the application creates there
@@ -24,6 +24,7 @@
 #include "ckpt/files/created.h"
 #include "ckpt/files/created_int.h"
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/proto/tmpwatch.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/fdpass.h"
@@ -33,7 +34,8 @@
 #define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */
 #define PRUNE_STEP 256	 /* minimum growth of the list between two searches for removed names */
 #define DEPTH_MAX  32
-#define READS_MAX  64 /* reads before PID 1 attends to other work; they cover a full event queue */
+#define READS_MAX  1024 /* events before PID 1 attends to other work */
+#define WATCHER_S  2	/* time limit for an answer from ssi-tmpwatch */
 
 static struct root {
 	const char *path;
@@ -47,6 +49,7 @@ static struct {
 	json_t *paths; /* maps each path to the key of its file */
 	json_t *dirs;  /* maps the key of each directory with its own mark to its path */
 	size_t prune_at;
+	unsigned int unanswered; /* requests to ssi-tmpwatch */
 	bool incomplete;
 } list;
 
@@ -185,10 +188,7 @@ static bool add_path(const char *path, const char *expected)
 	return false;
 }
 
-/*
- * Adds the entries of a directory that was renamed, or that was filled before it could be watched. A later
- * event corrects the list for an entry that another program has just created.
- */
+/* Adds the entries of a directory that was renamed, or that was filled before it could be watched. */
 static void add_entries(const char *path, int depth)
 {
 	const char *last;
@@ -235,35 +235,93 @@ static void handle_event(struct fanotify_event_metadata *event)
 		list.incomplete = true;
 		return;
 	}
-	if (!event->pid && !json_object_size(list.paths))
-		return;
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
 	created_key(key, &file->fsid, (struct file_handle *)file->handle);
-	if (!event->pid)
-		json_object_del(list.paths, path);
-	else if (add_path(path, key) && event->mask & FAN_ONDIR)
+	if (add_path(path, key) && event->mask & FAN_ONDIR &&
+	    (event->mask & FAN_MOVED_TO || !whole_root(&name->fsid)))
 		add_entries(path, 0);
 	if (list_size() >= list.prune_at)
 		prune();
 }
 
-/* Events are aligned to only 4 bytes, so each is copied. */
-static void read_events(void)
+/* ---- the connection to ssi-tmpwatch ---- */
+
+/* Fds that did not arrive are -1. */
+static void receive_fds(int sock, int fds[2], int flags)
 {
-	static char buf[64 << 10];
+	FDPASS_BUFFER(control, 2);
+	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &byte,
+			     .msg_iovlen = 1,
+			     .msg_control = control.buf,
+			     .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC | flags);
+	struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
+
+	fds[0] = fds[1] = -1;
+	if (c)
+		memcpy(fds, CMSG_DATA(c), MIN(2 * sizeof(*fds), c->cmsg_len - CMSG_LEN(0)));
+}
+
+/* Without a reader, the group would only collect events. */
+static void disconnect(struct created_shared *s)
+{
+	list.incomplete = true;
+	close_fd(&s->fanotify);
+	close_fd(&s->busy);
+	close_fd(&s->events);
+	s->fanotify = s->busy = s->events = -1;
+}
+
+static void connect_to_watcher(struct created_shared *s)
+{
+	int fds[TMPWATCH_FDS];
+
+	s->events = tmpwatch_connect(WATCHER_S);
+	receive_fds(s->events, fds, 0);
+	s->fanotify = fds[0];
+	s->busy = fds[1];
+	if (s->busy < 0)
+		disconnect(s);
+}
+
+/* Returns false if no message has arrived. */
+static bool read_message(int flags)
+{
 	union {
 		struct fanotify_event_metadata head;
 		char all[sizeof(struct fanotify_event_metadata) + 2 * (64 + MAX_HANDLE_SZ) + NAME_MAX];
 	} event;
 	ssize_t n;
 
-	for (int i = 0; i < READS_MAX && (n = read(created_shared->fanotify, buf, sizeof(buf))) > 0; i++) {
-		for (ssize_t at = 0; at < n; at += event.head.event_len) {
-			memcpy(&event, buf + at, MIN(sizeof(event), (size_t)(n - at)));
-			handle_event(&event.head);
-		}
-	}
+	do
+		n = recv(created_shared->events, &event, sizeof(event), flags);
+	while (n < 0 && errno == EINTR);
+	if (n == 0 || (n < 0 && errno != EAGAIN))
+		disconnect(created_shared);
+	if (n >= (ssize_t)sizeof(event.head))
+		handle_event(&event.head);
+	else if (n > 0)
+		list.unanswered--;
+	return n > 0;
+}
+
+static void read_events(void)
+{
+	for (int i = 0; i < READS_MAX && read_message(MSG_DONTWAIT); i++)
+		;
+}
+
+/* Returns true when every earlier event has been processed. The answers to earlier requests may be late. */
+static bool catch_up(void)
+{
+	if (send(created_shared->events, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
+		return false;
+	list.unanswered++;
+	while (list.unanswered && read_message(0))
+		;
+	return !list.unanswered;
 }
 
 /* ---- requests ---- */
@@ -279,31 +337,23 @@ static void add_requested(int from)
 
 static void answer(int to)
 {
+	bool current = catch_up();
 	json_t *o;
 
 	prune();
 	o = json_pack("{sI sO sb}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
-		      "incomplete", list.incomplete);
+		      "incomplete", list.incomplete || !current);
 	created_store(to, o);
 	json_decref(o);
 }
 
 static void handle_request(int sock)
 {
-	FDPASS_BUFFER(control, 2);
-	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &byte,
-			     .msg_iovlen = 1,
-			     .msg_control = control.buf,
-			     .msg_controllen = sizeof(control.buf)};
-	struct cmsghdr *c = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) > 0 ? CMSG_FIRSTHDR(&msg)
-										     : NULL;
-	int fds[2] = {-1, -1};
+	int fds[2];
 
-	if (!c)
+	receive_fds(sock, fds, MSG_DONTWAIT);
+	if (fds[0] < 0)
 		return;
-	memcpy(fds, CMSG_DATA(c), MIN(sizeof(fds), c->cmsg_len - CMSG_LEN(0)));
-	read_events(); /* including those that arrived after poll() */
 	if (fds[1] < 0)
 		add_requested(fds[0]);
 	else
@@ -314,7 +364,7 @@ static void handle_request(int sock)
 
 /* ---- entry points ---- */
 
-void created_watch_serve(const struct pollfd polls[CREATED_POLLS])
+void created_watch_serve(struct pollfd polls[CREATED_POLLS])
 {
 	if (!polls[0].revents && !polls[1].revents)
 		return;
@@ -323,7 +373,8 @@ void created_watch_serve(const struct pollfd polls[CREATED_POLLS])
 		handle_request(polls[1].fd);
 	else
 		read_events();
-	created_shared->empty = !json_object_size(list.paths);
+	created_shared->empty = !json_object_size(list.paths) && !list.incomplete;
+	polls[0].fd = created_shared->events;
 }
 
 void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS])
@@ -337,12 +388,12 @@ void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS])
 		_exit(1);
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->since_ns = clock_read_ns(CLOCK_REALTIME);
-	s->fanotify = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
-	s->empty = true;
 	created_shared = s;
 	list = (typeof(list)){.paths = json_object(), .dirs = json_object(), .prune_at = PRUNE_STEP};
+	connect_to_watcher(s);
 	for (struct root *r = roots; r < ROOTS_END; r++)
 		watch_root(r);
-	polls[0] = (struct pollfd){.fd = s->fanotify, .events = POLLIN};
+	s->empty = !list.incomplete;
+	polls[0] = (struct pollfd){.fd = s->events, .events = POLLIN};
 	polls[1] = (struct pollfd){.fd = ends[1], .events = POLLIN};
 }

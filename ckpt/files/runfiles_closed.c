@@ -125,12 +125,11 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 	}
 	json_decref(owners);
 	if (b->created.incomplete)
-		check_note(
-			c, 0, -1, "",
-			"temporary files that the application has closed may not be migrated, because not "
-			"all of "
-			"them could be tracked",
-			"raise fs.fanotify.max_user_groups if the node runs many applications; or " USE_DATA);
+		check_note(c, 0, -1, "",
+			   "temporary files that the application has closed may not be migrated, because not "
+			   "all of "
+			   "them could be tracked",
+			   USE_DATA);
 }
 
 static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-run_srcs := $(filter-out userland/run/init.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
+run_srcs := $(filter-out userland/run/init.c userland/run/tmpwatch.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
 $(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lssl -lcrypto -lsystemd -lmnl -lbpf -lelf -lz)
 INSTALL_BIN += $(O)/bin/ssi-run
 
@@ -14,3 +14,6 @@ INSTALL_LIBEXEC += $(O)/bin/ssi-init
 $(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) userland/run/base/cgroup.c userland/run/base/systemd.c,\
 	$(O)/lib/ssi.a -ljansson -lsystemd)
 INSTALL_SBIN += $(O)/bin/ssi-fence
+
+$(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a -lbpf -lelf -lz)
+INSTALL_LIBEXEC += $(O)/bin/ssi-tmpwatch

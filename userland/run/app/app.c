@@ -24,6 +24,7 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/app/start_record.h"
+#include "userland/run/app/tmpwatch_start.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/app_image.h"
 #include "ckpt/root/mount.h"
@@ -197,6 +198,7 @@ int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 
 int app_prepare(void)
 {
+	_close_ int watcher = -1;
 	int err;
 
 	if (run.space.init > 0)
@@ -211,6 +213,7 @@ int app_prepare(void)
 	run.space.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
 	run.space.ended = app_child_ended;
 	run.space.lost = app_lost;
+	watcher = tmpwatch_hold();
 	return space_open(&run.space, run.opts.name, !run.opts.ipc_host);
 }
 

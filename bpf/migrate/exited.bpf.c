@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Remembers the PID namespaces of processes that have exited; see userland/lib/loaders/exited.h. */
+#include <linux/bpf.h>
+#include <bpf/bpf_core_read.h>
+#include <bpf/bpf_helpers.h>
+
+#include "exited.h"
+
+#define LEVELS 32 /* MAX_PID_NS_LEVEL */
+
+#pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
+
+struct ns_common {
+	unsigned int inum;
+};
+struct pid_namespace {
+	struct ns_common ns;
+};
+struct upid {
+	int nr;
+	struct pid_namespace *ns;
+};
+struct pid {
+	unsigned int level;
+	struct upid numbers[1];
+};
+struct task_struct {
+	struct task_struct *group_leader;
+	struct pid *thread_pid;
+};
+
+#pragma clang attribute pop
+
+const volatile __u32 reader; /* the namespace whose PIDs index the table */
+__u64 slots[EXITED_SLOTS];
+
+static __always_inline struct upid *upid_at(struct pid *pid, unsigned int level)
+{
+	return (void *)pid + bpf_core_field_offset(struct pid, numbers) +
+	       level * bpf_core_type_size(struct upid);
+}
+
+SEC("raw_tp/sched_process_exit")
+int note_exit(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct task_struct *task = (void *)ctx->args[0];
+	struct pid *pid = BPF_CORE_READ(task, group_leader, thread_pid);
+	unsigned int level = BPF_CORE_READ(pid, level);
+	struct upid *own = upid_at(pid, level);
+
+	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
+		struct upid *seen = upid_at(pid, i);
+		__u64 nr;
+
+		if (BPF_CORE_READ(seen, ns, ns.inum) != reader)
+			continue;
+		nr = (__u32)BPF_CORE_READ(seen, nr);
+		slots[nr % EXITED_SLOTS] = nr << 32 | BPF_CORE_READ(own, ns, ns.inum);
+		break;
+	}
+	return 0;
+}
+
+char _license[] SEC("license") = "GPL";

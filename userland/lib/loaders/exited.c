@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "exited.h"
+
+#include <errno.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <bpf/libbpf.h>
+
+#include "bpf/migrate/exited.h"
+#include "exited.skel.h"
+
+static struct exited *probe;
+
+static ino_t namespace_of_living(pid_t pid)
+{
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
+	return stat(path, &st) < 0 ? 0 : st.st_ino;
+}
+
+int exited_start(void)
+{
+	libbpf_set_print(NULL);
+	probe = exited__open();
+	if (!probe)
+		return -errno;
+	probe->rodata->reader = (uint32_t)namespace_of_living(getpid());
+	return exited__load(probe) ?: exited__attach(probe);
+}
+
+/* The probe runs before the process disappears from /proc, so one of the two sources has the answer. */
+ino_t exited_namespace_of(pid_t pid)
+{
+	ino_t ns = namespace_of_living(pid);
+	uint64_t slot = __atomic_load_n(&probe->bss->slots[(uint32_t)pid % EXITED_SLOTS], __ATOMIC_ACQUIRE);
+
+	return ns ?: slot >> 32 == (uint32_t)pid ? (uint32_t)slot : 0;
+}

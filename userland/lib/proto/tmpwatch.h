@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The protocol of ssi-tmpwatch, which reads the one fanotify group that all applications of a node share. A
+ * group for each application would multiply the cost of every temporary file on the node, and
+ * fs.fanotify.max_user_groups would limit the number of applications.
+ *
+ * A client connects to a SOCK_SEQPACKET socket and receives these messages:
+ *
+ *   one byte, with TMPWATCH_FDS fds   first: the group, to which the client adds its marks, and an eventfd
+ *                                     that is readable while events are on their way to the clients
+ *   one fanotify event                a process in the client's PID namespace has caused the event;
+ *                                     FAN_Q_OVERFLOW goes to every client
+ *   one byte                          the answer to a byte from the client, after all earlier events
+ *
+ * The connection closes if the client falls too far behind.
+ */
+#ifndef SSI_TMPWATCH_H
+#define SSI_TMPWATCH_H
+
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+
+#include "userland/lib/util/cleanup.h"
+
+#define TMPWATCH_SOCKET "/run/netssi/tmpwatch"
+#define TMPWATCH_FDS	2
+
+/* Returns a socket whose calls fail after `seconds`, or -1. */
+static inline int tmpwatch_connect(int seconds)
+{
+	const struct sockaddr_un to = {AF_UNIX, TMPWATCH_SOCKET};
+	const struct timeval limit = {.tv_sec = seconds};
+	_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+	return connect(fd, (const struct sockaddr *)&to, sizeof(to)) < 0 ? -1 : take_fd(fd);
+}
+
+#endif

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * ssi-tmpwatch passes each event of the node's fanotify group to the application that caused it; see
+ * lib/proto/tmpwatch.h. The first supervisor on a node starts it, with the listening socket as stdin. It
+ * exits after the last application, and does not depend on netd, which may be restarted at any time.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/fanotify.h>
+#include <sys/resource.h>
+
+#include "userland/lib/loaders/exited.h"
+#include "userland/lib/proto/tmpwatch.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/grow.h"
+
+#define LISTENER      0
+#define LINGER_MS     2000	/* a series of short jobs does not start the program again and again */
+#define BACKLOG_BYTES (8 << 20) /* of each client; about 16,000 events */
+#define READS_MAX     256	/* reads before other work is done; they cover a full event queue */
+
+static struct client {
+	int fd;
+	ino_t ns; /* 0 for a supervisor, which only keeps this program running */
+} *clients;
+static size_t n_clients, clients_size;
+static int group, busy, poller;
+static ino_t own_ns;
+
+/* ---- events ---- */
+
+/* The client is removed when epoll reports the shutdown. */
+static void send_to(const struct client *c, const void *message, size_t len)
+{
+	if (send(c->fd, message, len, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
+		shutdown(c->fd, SHUT_RDWR);
+}
+
+static void report_loss(void)
+{
+	const struct fanotify_event_metadata lost = {
+		.event_len = sizeof(lost), .metadata_len = sizeof(lost), .mask = FAN_Q_OVERFLOW};
+
+	for (const struct client *c = clients; c < clients + n_clients; c++)
+		if (c->ns)
+			send_to(c, &lost, sizeof(lost));
+}
+
+static void forward(ino_t ns, const char *event, size_t len)
+{
+	for (const struct client *c = clients; ns != own_ns && c < clients + n_clients; c++)
+		if (c->ns == ns)
+			send_to(c, event, len);
+}
+
+/* Returns false if an event is lost. The PID is 0 for a process outside this node's PID namespace. */
+static bool forward_all(const char *events, size_t len)
+{
+	struct fanotify_event_metadata head; /* events are aligned to only 4 bytes */
+	bool complete = true;
+	ino_t ns = own_ns;
+	pid_t pid = 0;
+
+	for (size_t at = 0; at < len; at += head.event_len) {
+		memcpy(&head, events + at, sizeof(head));
+		if (head.pid != pid)
+			ns = head.pid ? exited_namespace_of(head.pid) : own_ns;
+		pid = head.pid;
+		if (head.mask & FAN_Q_OVERFLOW || !ns)
+			complete = false;
+		else
+			forward(ns, events + at, head.event_len);
+	}
+	return complete;
+}
+
+static void drain_group(void)
+{
+	static char events[64 << 10];
+	bool complete = true;
+	eventfd_t count;
+	ssize_t n;
+
+	eventfd_write(busy, 1);
+	for (int i = 0; i < READS_MAX && (n = read(group, events, sizeof(events))) > 0; i++)
+		complete &= forward_all(events, (size_t)n);
+	if (!complete)
+		report_loss();
+	eventfd_read(busy, &count);
+}
+
+/* ---- clients ---- */
+
+static int watch_fd(int fd)
+{
+	return epoll_ctl(poller, EPOLL_CTL_ADD, fd, &(struct epoll_event){.events = EPOLLIN, .data.fd = fd});
+}
+
+static bool greet(int fd)
+{
+	FDPASS_BUFFER(control, TMPWATCH_FDS);
+	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
+	struct msghdr msg = {.msg_iov = &byte, .msg_iovlen = 1};
+
+	fdpass_put(&msg, control.buf, (int[]){group, busy}, TMPWATCH_FDS);
+	return sendmsg(fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+}
+
+static void accept_client(void)
+{
+	_close_ int fd = accept4(LISTENER, NULL, NULL, SOCK_CLOEXEC);
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+	ino_t ns;
+
+	if (fd < 0 && errno == EMFILE) /* otherwise the listener would stay readable forever */
+		epoll_ctl(poller, EPOLL_CTL_DEL, LISTENER, NULL);
+	if (fd < 0 || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 || !peer.pid)
+		return;
+	ns = exited_namespace_of(peer.pid);
+	setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &(int){BACKLOG_BYTES}, sizeof(int));
+	if (!greet(fd) || watch_fd(fd) < 0)
+		return;
+	clients = grow(clients, &clients_size, n_clients * sizeof(*clients), sizeof(*clients));
+	clients[n_clients++] = (struct client){take_fd(fd), ns == own_ns ? 0 : ns};
+}
+
+static void serve_client(int fd)
+{
+	struct client *c = clients;
+	char byte;
+
+	while (c->fd != fd)
+		c++;
+	if (recv(fd, &byte, 1, MSG_DONTWAIT) == 1) {
+		drain_group();
+		send_to(c, &byte, 1);
+		return;
+	}
+	close(fd);
+	*c = clients[--n_clients];
+	watch_fd(LISTENER);
+}
+
+/* ---- main ---- */
+
+static bool start(void)
+{
+	struct rlimit files;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
+		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	group = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+	busy = eventfd(0, EFD_CLOEXEC);
+	poller = epoll_create1(EPOLL_CLOEXEC);
+	if (group < 0 || busy < 0 || watch_fd(LISTENER) < 0 || watch_fd(group) < 0 || exited_start() < 0)
+		return false;
+	own_ns = exited_namespace_of(getpid());
+	malloc_trim(0); /* libbpf has freed the kernel's BTF */
+	return true;
+}
+
+int main(void)
+{
+	int listens = 0;
+
+	getsockopt(LISTENER, SOL_SOCKET, SO_ACCEPTCONN, &listens, &(socklen_t){sizeof(listens)});
+	if (!listens) {
+		fprintf(stderr, "ssi-tmpwatch is an internal helper; use ssi-run\n");
+		return 125;
+	}
+	if (!start())
+		return 1;
+	for (;;) {
+		struct epoll_event ready;
+		int n;
+
+		if (!n_clients) /* other programs' files must not keep this program running */
+			epoll_ctl(poller, EPOLL_CTL_DEL, group, NULL);
+		n = epoll_wait(poller, &ready, 1, n_clients ? -1 : LINGER_MS);
+		if (n == 0)
+			return 0;
+		if (n < 0)
+			continue;
+		if (ready.data.fd == group) {
+			drain_group();
+		} else if (ready.data.fd == LISTENER) {
+			drain_group(); /* older events do not concern the new client */
+			accept_client();
+			watch_fd(group);
+		} else {
+			serve_client(ready.data.fd);
+		}
+	}
+}

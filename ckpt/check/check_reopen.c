@@ -120,5 +120,7 @@ void check_reopening(struct check *c)
 	for (const pid_t *p = c->pids; p && *p && !r.viewer; p++)
 		if (links_to(*p, "root", "/")) /* ssi-init is never in a chroot */
 			r.viewer = *p;
+	if (!r.viewer && c->pids && *c->pids) /* an image's program has no ssi-init, but its parent will do */
+		r.viewer = procfs_stat(*c->pids).parent;
 	files_each(c->pids, check_file, &r);
 }

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "ckpt/task/remote.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 static long replace(struct remote *r, const struct proc_file *f, const char *path, int flags)
@@ -29,21 +31,42 @@ static long replace(struct remote *r, const struct proc_file *f, const char *pat
 	return result < 0 ? result : 0;
 }
 
+static int use_pid_namespace(pid_t of)
+{
+	_close_ int ns = -1;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", of);
+	ns = open(path, O_RDONLY | O_CLOEXEC);
+	return setns(ns, CLONE_NEWPID);
+}
+
+/* The child must appear in the /proc of the thread, which may be that of a nested PID namespace. */
+static pid_t fork_exited(pid_t beside)
+{
+	pid_t child = use_pid_namespace(beside) < 0 ? -1 : (pid_t)syscall(SYS_clone, 0, 0, 0, 0, 0);
+	int err = errno;
+
+	if (child == 0)
+		_exit(0);
+	use_pid_namespace(getpid());
+	return child < 0 ? -err : child;
+}
+
 /*
  * The files of an exited process all fail with ESRCH, so any one will do. The child has no exit signal, which
  * keeps CRIU from noticing it.
  */
 static long replace_exited(struct remote *r, const struct proc_file *f)
 {
-	pid_t child = (pid_t)syscall(SYS_clone, 0, 0, 0, 0, 0);
+	pid_t child = fork_exited(r->tid);
 	char path[32];
 	long err;
 
-	if (child == 0)
-		_exit(0);
 	if (child < 0)
-		return -errno;
-	snprintf(path, sizeof(path), f->flags & O_DIRECTORY ? "%d" : "%d/stat", child);
+		return child;
+	snprintf(path, sizeof(path), f->flags & O_DIRECTORY ? "%d" : "%d/stat",
+		 (int)procfs_status(child, "NSpid", PROCFS_LAST_COLUMN, child));
 	err = replace(r, f, path, f->flags & ~O_ACCMODE);
 	waitpid(child, NULL, __WALL);
 	return err;

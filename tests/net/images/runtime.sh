@@ -60,6 +60,7 @@ ends_with 7 TERM waiter
 
 step "output, orphans and the program's files in /dev and /etc survive migrations and a checkpoint"
 start tools sh -c 'trap "/usr/bin/setpriv --reuid 5 --regid 5 --clear-groups sh -c \"echo other user on \\\$(hostname) >/dev/stdout\"" USR1
+	sleep 1d & exec 7</proc/$!/stat; kill -KILL $!; wait
 	setsid sh -c "sleep 2d &"; sleep 3d 3</proc/1/status 4>/proc/1/fd/1 5</sys/fs/cgroup/cgroup.max.depth &
 	echo 192.0.2.8 own >>/etc/hosts; mkfifo /dev/queue; exec 6<>/dev/queue; syslogd -O /log; echo ready; while :; do wait; done'
 wait_for "syslogd" 10 inside app test -S /dev/log

@@ -56,6 +56,7 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   ADDRESS        an IP address that a socket is bound to: {}
  *   :ADDRESS:PORT  a loopback UDP service: {"taker": the program that serves it here}
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/interface.h
+ *   ^PATH          the executable of a process: {}
  *   ~NAME          a user who must have the same UID: {"uid"}
  *   !SYSCTL        a limit of the kernel: {"least"}
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same

@@ -60,6 +60,11 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 				"an inotify watch on a file system without file handles, such as an overlay "
 				"or /proc, cannot be migrated",
 				"configure the program to poll, or to watch files on another file system");
+	else if (strcmp(kind, "[fanotify]") == 0 && check_watches(f))
+		check_refuse_fd(c, f,
+				"a fanotify mark on a file system without file handles, such as an overlay, "
+				"cannot be migrated",
+				"put the watched files on another file system");
 	else if (strcmp(kind, "inotify") == 0 && watches_deleted_file(f))
 		check_refuse_fd(c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
 				"try again after the program has closed the file");

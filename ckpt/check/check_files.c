@@ -56,7 +56,10 @@ bool check_watches(const struct ckpt_fd *f)
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
 	info = fopen(path, "re");
 	while (info && !lost && fgets(line, sizeof(line), info)) {
-		if (sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) != 1 || device == last)
+		bool on_inode = sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) == 1 ||
+				sscanf(line, "fanotify ino:%*x sdev:%x", &device) == 1;
+
+		if (!on_inode || device == last)
 			continue;
 		lost = !root_is_overlay(f->pid, device) && lacks_file_handles(f->pid, device);
 		last = device;

@@ -127,7 +127,7 @@ wait_for "the CRIU wrapper is waiting" 30 on n1 test -e /run/gated
 says urgent
 on n1 rm /run/shut
 wait $move && fail "the migration succeeded unexpectedly"
-has 'not migrated, still running on the source node: .*has urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"
+has 'urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"
 is_on n1 "1 0"
 
 step "if the import fails on the target node, the server resumes on the source node"

@@ -1,0 +1,210 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
+# Verifies that a data directory is never silently old, mixed or incomplete: stale copies on the source, other
+# users of the directory on the target, links, attributes, preallocation and the target's free space.
+# shellcheck disable=SC2016 # expanded on the nodes
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 3
+cluster_vip 3
+long_lease
+tmpdir
+
+# start NODE NAME DIR: run an idle application.
+start() { on "$1" ssi-run --detach --name "$2" --data "$3" sleep 1000; }
+stop()
+{
+	on n1 netctl signal "$1" KILL
+	wait_get n1 apps "map(select(.app == \"$1\")) | length" 0
+}
+# says STATUS REGEX NODE CMD...: CMD must exit with STATUS and print REGEX.
+says()
+{
+	local status=0
+	on "${@:3}" >"$TMP/said" 2>&1 || status=$?
+	assert_eq $status "$1" "the status of ${*:4}: $(cat "$TMP/said")"
+	assert_match "$(cat "$TMP/said")" "$2"
+}
+records() { on "$1" sh -c 'ls /var/lib/netssi | grep -c ^departed-' || :; }
+
+step "the copy on a full disk cannot be started after the migration, until the directory returns"
+on n1 sh -c 'mkdir /srv/disk; mount -t tmpfs -o nr_inodes=16 none /srv/disk; mkdir -p /srv/disk/db/sub'
+start n1 db /srv/disk/db
+on n1 sh -c 'i=0; while mkdir /srv/disk/other$i 2>/dev/null; do i=$((i + 1)); done'
+on n1 netctl migrate db n2
+on n1 sh -c 'rmdir /srv/disk/other*'
+for dir in /srv/disk/db /srv/disk/db/sub; do
+	says 125 'may be out of date.*start the application on n2' n1 ssi-run --name again --data $dir true
+done
+on n1 netctl migrate db n1
+assert_eq "$(records n1) $(records n2)" "0 0" "records of departures"
+
+step "a checkpoint inside the data directory is refused before the application stops"
+on n1 ln -s /srv/disk/db /srv/alias
+for dir in /srv/disk/db/saved /srv/alias/saved; do
+	says 1 'is in a data directory' n1 netctl checkpoint db $dir
+done
+stop db
+
+step "a directory that another program uses on the target is not replaced"
+on n1 mkdir /srv/db
+on n2 sh -c 'mkdir -p /srv/db/sub; touch /srv/db/sub/file'
+start n1 db /srv/db
+for use in 'exec 3>>/srv/db/sub/file' 'exec 3</srv/db/sub/file; flock 3' 'cd /srv/db/sub'; do
+	pid=$(on n2 sh -c "$use"'; sleep 1000 >/dev/null 2>&1 & echo $!')
+	says 1 "/srv/db: n2: .*process $pid " n1 netctl migrate db n2 --dry-run
+	on n2 kill "$pid"
+done
+on n2 sh -c 'exec 3</srv/db/sub/file; sleep 1000 >/dev/null 2>&1 &'
+wait_for "a reader does not block the migration" 10 on n1 netctl migrate db n2 --dry-run
+stop db
+
+step "the target must have the bytes and the inodes for all directories together"
+on n1 sh -c 'mkdir -p /srv/small/a /srv/small/b; cd /srv/small; head -c 3M /dev/zero | tee a/file >b/file
+	truncate -s 1G a/sparse; seq 20 | (cd b; xargs touch)'
+on n1 ssi-run --detach --name small --data /srv/small/a --data /srv/small/b sleep 1000
+on n2 sh -c 'mkdir /srv/small; mount -t tmpfs -o size=4m,nr_inodes=20 none /srv/small'
+says 1 'needs 6.0 MB, but this file system has 4.0 MB free' n1 netctl migrate small n2 --dry-run
+on n2 mount -o remount,size=8m /srv/small
+says 1 'needs 27 inodes' n1 netctl migrate small n2 --dry-run
+on n2 mount -o remount,nr_inodes=100 /srv/small
+on n1 netctl migrate small n2 --dry-run
+stop small
+
+step "a link out of the directory and file attributes are reported; ACLs and preallocation are preserved"
+on n1 sh -ec 'mkdir -p /srv/rich /srv/space; cd /srv/rich; ln -s ../space space; ln -s /etc/passwd system
+	fallocate -l 2M reserved; touch beyond flagged; fallocate -n -l 1M beyond'
+on n1 python3 -c '
+import fcntl, os, struct
+os.chdir("/srv/rich")
+os.setxattr("flagged", "user.colour", b"red")
+entries = [(1, 6, -1), (2, 4, 77), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
+os.setxattr("flagged", "system.posix_acl_access", struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in entries))
+fcntl.ioctl(open("flagged"), 0x40086602, struct.pack("l", 0x80)) # FS_IOC_SETFLAGS, FS_NOATIME_FL'
+attributes()
+{
+	on "$1" python3 -c '
+import os
+os.chdir("/srv/rich")
+print([os.getxattr("flagged", name) for name in ("user.colour", "system.posix_acl_access")])
+print([(st.st_size, st.st_blocks, int(st.st_mtime)) for st in map(os.stat, ("reserved", "beyond"))])'
+}
+was=$(attributes n1)
+start n1 rich /srv/rich
+says 1 '/srv/space: n2: the symbolic link /srv/rich/space leads to' n1 netctl migrate rich n2 --dry-run
+on n2 mkdir /srv/space
+on n3 sh -c 'mount -t ramfs none /srv; mkdir /srv/space'
+says 0 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 --dry-run
+on n3 umount /srv
+says 0 'note: /srv/rich/space: this symbolic link leads out' n1 netctl migrate rich n2
+assert_match "$(cat "$TMP/said")" "note: /srv/rich/flagged: the file attributes 'A'"
+assert_fails 1 grep system "$TMP/said"
+assert_eq "$(attributes n2)" "$was"
+
+full || exit 0
+step "... also by a checkpoint, which cannot be restored from inside the directory"
+on n2 netctl checkpoint rich /srv/saved
+on n2 cp -a /srv/saved /srv/rich/saved
+says 1 'checkpoint is in a data directory' n2 netctl restore /srv/rich/saved
+wait_for "the restore" 20 on n2 netctl restore /srv/saved
+assert_eq "$(attributes n2)" "$was"
+stop rich
+
+step "the link that one application has left is not replaced by another application's directory"
+on n1 mkdir /srv/same
+on n2 mkdir /srv/same
+start n1 shop /srv/same
+start n2 wiki /srv/same
+on n1 netctl migrate wiki n3
+says 1 'application wiki finds its own data on n3' n1 netctl migrate shop n2
+stop wiki
+stop shop
+
+step "a source that cannot record the departure keeps the application"
+on n1 mkdir /srv/kept
+start n1 kept /srv/kept
+on n1 sh -c 'mount --bind /var/lib/netssi /var/lib/netssi; mount -o remount,bind,ro /var/lib/netssi'
+says 1 'cannot record that the data directories leave' n1 netctl migrate kept n2 --dry-run
+on n1 umount -l /var/lib/netssi
+
+# The target's CRIU starts only when the file "gate" exists, and fails if the file "fail" exists.
+on n2 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<'X'
+#!/bin/sh
+[ "$2" != swrk ] || until [ -e /run/gate ]; do sleep 0.05; done
+[ "$2" != swrk ] || [ ! -e /run/fail ] || exit 1
+exec /opt/criu-testing/criu "$@"
+X
+restart_netd n2
+# held_at_gate NAME: begin a migration to n2, and wait until the source has sent the images.
+held_at_gate()
+{
+	on n2 rm -f /run/gate /run/fail
+	on n1 netctl migrate "$1" n2 >"$TMP/out" 2>&1 &
+	move=$!
+	wait_get n1 moves '.[0].step' image-complete 30
+	assert_eq "$(records n1)" 1 "records of departures"
+}
+kill_supervisor() { on n1 pkill -KILL -f "^ssi-run --detach --name $1 "; }
+no_records() { [ "$(records n1)" = 0 ]; }
+
+step "a rollback deletes the record, even if the supervisor has died"
+for dies in : kill_supervisor; do
+	held_at_gate kept
+	$dies kept
+	on n2 touch /run/fail /run/gate
+	assert_fails 1 wait $move
+	wait_for "the record is deleted" 10 no_records
+done
+
+step "if the source's supervisor dies and the migration succeeds, the old copy cannot be started"
+wait_get n1 apps length 0
+start n1 kept /srv/kept
+held_at_gate kept
+kill_supervisor kept
+on n2 touch /run/gate
+wait $move || :
+wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running"
+stop kept
+says 125 'may be out of date' n1 ssi-run --name kept --data /srv/kept true
+on n1 sh -c "$(grep -o 'rm /var/lib/netssi/[a-z0-9-]*' "$TMP/said")"
+on n1 ssi-run --name kept --data /srv/kept true
+
+step "a program that starts to use the directory after the check is noticed before the swap"
+on n1 mkdir /srv/late
+on n2 mkdir /srv/late
+start n1 late /srv/late
+held_at_gate late
+on n2 sh -c 'exec 3>/srv/late/file; sleep 1000 >/dev/null 2>&1 &'
+on n2 touch /run/gate
+assert_fails 1 wait $move
+assert_match "$(cat "$TMP/out")" 'cannot replace /srv/late: process'
+stop late
+
+step "netssi's own reads put no events into the application's fanotify group"
+# observe NAME CLASS MASK: watch a file in the data directory, and never read the events.
+observe()
+{
+	on n1 sh -c "mkdir /run/$1; echo text >/run/$1/file"
+	on n1 ssi-run --detach --name "$1" --data "/run/$1" python3 -uc "
+import ctypes, time
+libc = ctypes.CDLL(None)
+assert libc.fanotify_mark(libc.fanotify_init($2, 0), 1, ctypes.c_uint64($3), -100, b'/run/$1/file') == 0
+print('watching')
+time.sleep(1000)"
+	wait_for "the mark" 10 on n1 sh -c "netctl logs $1 | grep watching"
+}
+observe observer 0 0x31 # FAN_ACCESS, FAN_CLOSE_NOWRITE and FAN_OPEN
+for node in n3 n1; do
+	says 0 'copied during the downtime' n1 netctl migrate observer $node
+done
+assert_eq "$(on n1 cat /run/observer/file)" text
+stop observer
+
+step "an executable whose path changes is reported"
+on n1 cp /usr/bin/sleep /usr/local/bin/server
+on n3 cp /usr/bin/true /usr/local/bin/server
+on n1 ssi-run --detach --name server /usr/local/bin/server 1000
+on n1 sh -c 'cp /usr/bin/true /usr/local/bin/new; mv /usr/local/bin/new /usr/local/bin/server'
+for dry in --dry-run ''; do
+	says 0 'note: /usr/local/bin/server: .*/proc/self/exe' n1 netctl migrate server n3 $dry
+done

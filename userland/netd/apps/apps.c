@@ -167,7 +167,9 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	if (supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_PAUSED)
+	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
+	if ((supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_PAUSED) &&
+	    strrchr(supervisor_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
 	apps_tell_source(n, k, false);
 	n->apps->events->gone(n, k);

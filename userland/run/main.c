@@ -197,7 +197,7 @@ static void relay_lost(bool spoke)
 static void on_stream_retry(struct timer *t)
 {
 	(void)t;
-	if (relay_user_lost())
+	if (relay_user_lost() || relay_app_lost())
 		relay_lost(true);
 }
 
@@ -214,14 +214,14 @@ static struct timer image = {.fn = on_image_timeout}, again = {.fn = on_stream_r
  * Handles a lost stream to the user's supervisor, whose node may be temporarily unreachable. Repeats the
  * "stdio-lost" event until netd provides a stream or reports that the user's supervisor is gone. After the
  * application has exited, this wait times out. There is no timeout while a connected user is slow to read
- * the remaining output.
+ * the remaining output. The user's supervisor repeats the event too, because its netd may have missed it.
  */
 static void update_stdio_timers(void)
 {
 	bool ended = run.state == RUN_EXITED;
 	bool lost = relay_user_lost() && (ended || run.state == RUN_RUNNING || run.state == RUN_PAUSED);
 
-	if (!lost)
+	if (!lost && !(run.state == RUN_MOVED && relay_app_lost()))
 		loop_timer(&again, -1);
 	else if (!again.at_ms)
 		loop_timer(&again, STREAM_RETRY_MS);

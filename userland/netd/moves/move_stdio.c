@@ -28,6 +28,7 @@ struct introduction {
 	struct netd *netd;
 	char app[APP_NAME_MAX];
 	uint32_t node;
+	char place[NODE_NAME_MAX]; /* the node's name, if the node list was not known yet */
 	int tries;
 	uint64_t began; /* event loop time of the last attempt */
 	uv_timer_t retry;
@@ -122,6 +123,8 @@ static void connect_stdio(struct introduction *i)
 	}
 	if (k && apps_started_here(n, i->app, &v))
 		i->node = v.node;
+	else if (k && !i->node && *i->place)
+		i->node = member_find(n->member, i->place);
 	if (supervisor_state(k) != SUPERVISOR_MOVED || i->node == member_self(n->member)) {
 		introduction_end(i);
 		return;
@@ -144,7 +147,7 @@ static bool is_connecting(struct netd *n, const char *app)
 	return false;
 }
 
-void move_stdio_from(struct netd *n, const char *app, uint32_t node)
+static void introduce(struct netd *n, const char *app, uint32_t node, const char *place)
 {
 	struct introduction *i = is_connecting(n, app) ? NULL : calloc(1, sizeof(*i));
 
@@ -153,9 +156,15 @@ void move_stdio_from(struct netd *n, const char *app, uint32_t node)
 	i->netd = n;
 	i->node = node;
 	snprintf(i->app, sizeof(i->app), "%s", app);
+	snprintf(i->place, sizeof(i->place), "%s", place ?: "");
 	i->next = n->moves->introductions;
 	n->moves->introductions = i;
 	connect_stdio(i);
+}
+
+void move_stdio_from(struct netd *n, const char *app, uint32_t node)
+{
+	introduce(n, app, node, NULL);
 }
 
 void move_stdio_connect(struct netd *n, const char *app)
@@ -324,7 +333,7 @@ void move_stdio_lost(struct netd *n, const char *app, const char *place)
 	if (!apps_settled(n) && supervisor_state(k) != SUPERVISOR_MOVED)
 		return; /* this runs again after reconciliation */
 	if (!apps_settled(n))
-		move_stdio_from(n, app, 0);
+		introduce(n, app, 0, place);
 	else if (supervisor_state(k) != SUPERVISOR_MOVED)
 		ask_origin(n, k);
 	else if (apps_started_here(n, app, &v))

@@ -99,6 +99,8 @@ void relay_send_notify(const char *text, size_t len);
 void relay_finish(int status, void (*done)(void));
 /* Returns true if the user is on another node and there is no stream to it. */
 bool relay_user_lost(void);
+/* Returns true if the application is on another node, has not reported its exit, and has no stream. */
+bool relay_app_lost(void);
 
 /* Returns true if all output has been passed on and no more can arrive. */
 bool relay_output_over(void);

@@ -480,6 +480,11 @@ bool relay_user_lost(void)
 	return io.user == RELAY_AWAY && !stream;
 }
 
+bool relay_app_lost(void)
+{
+	return io.app_away && !io.exiting && !stream;
+}
+
 void relay_send_signal(int sig)
 {
 	struct signals *s = &io.signals;

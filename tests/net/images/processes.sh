@@ -22,7 +22,9 @@ is_intact()
 	assert_eq "$(cat "$SHARE/states/$state.said")" "$1 ok" "$state"
 }
 
-for state in ${STATES:-session adopted job zombie threads attributes pending timers lock-posix pairs terminal ipc}; do
+: "${STATES:=session adopted job zombie threads attributes pending timers lock-posix pairs terminal ipc
+	continued}"
+for state in $STATES; do
 	step "$state"
 	on n1 ssi-run --detach --name "$state" --image $IMAGES:empty --mount /usr:/usr:ro --mount /share:/share \
 		/usr/bin/python3 /share/states.py "$state" /share/states

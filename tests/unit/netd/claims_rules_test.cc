@@ -96,6 +96,8 @@ TEST(ClaimsPort, ReleasedWithoutListener)
 	p.claim.flags = 0;
 	p.local = true;
 	EXPECT_EQ(CLAIMS_END, rule(p)) << "a loopback port has no remote connections";
+	p.claim_moves = true;
+	EXPECT_EQ(CLAIMS_LEAVE, rule(p)) << "the target may not have claimed the loopback port yet";
 }
 
 TEST(ClaimsPort, KeptWhileSocketsAreUnknown)

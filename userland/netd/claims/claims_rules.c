@@ -69,10 +69,14 @@ static enum claims_verdict verdict_without_socket(const struct claims_port *p)
 {
 	if (p->unread || is_pinned_or_held(p))
 		return CLAIMS_LEAVE;
+	/*
+	 * During a migration, the claim temporarily has no sockets. A loopback claim leads localhost clients to
+	 * the application until the target has its own.
+	 */
+	if (p->claim_moves)
+		return CLAIMS_LEAVE;
 	if (p->local)
 		return CLAIMS_END;
-	if (p->claim_moves) /* during a migration, the claim temporarily has no sockets */
-		return CLAIMS_LEAVE;
 	return p->claim.flags & PORT_SOURCE ? CLAIMS_END_OUTGOING : CLAIMS_END_SERVED;
 }
 

@@ -29,6 +29,7 @@
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/ipsec.h"
 #include "userland/lib/loaders/loopback.h"
+#include "userland/lib/proto/away_ports.h"
 #include "userland/lib/proto/fence_record.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
@@ -290,6 +291,7 @@ static void remove_loopback(void)
 {
 	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 
+	unlink(AWAY_PORTS_FILE);
 	if (lock < 0 || !stop_streams(lock))
 		return;
 	if (ipsec_close_all())

@@ -19,6 +19,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/nodes.h"
+#include "userland/netd/streams/away_ports.h"
 #include "userland/netd/streams/home_explain.h"
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
@@ -127,6 +128,14 @@ static bool is_early(const struct netd *n)
 	return !apps_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
 }
 
+/* Before its downtime, a migrating application still serves new clients on the source node. */
+static bool is_precopying(struct netd *n, const char *app)
+{
+	struct move_value m;
+
+	return objects_move(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED && !m.still_ms;
+}
+
 /* A `stream-port` request whose answer depends on another node. */
 struct query {
 	struct netd *netd;
@@ -208,7 +217,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(q.name, sizeof(q.name), SERVED_PORT, port, "");
 	if (q.near && (q.near == way.node || !member_alive(n->member, q.near)))
 		q.near = 0;
-	if (way.moves || is_early(n))
+	if ((way.moves && !is_precopying(n, way.app)) || is_early(n))
 		answer(r, "later", NULL);
 	else if (q.near && *way.app)
 		ask_node(&q, home);
@@ -251,6 +260,7 @@ static enum streams_mode reported_mode;
 void homes_leave(void)
 {
 	reported_away = -1;
+	away_ports_leave();
 }
 
 static void app_inserted(void *arg, const struct kddm_object *obj)
@@ -301,5 +311,5 @@ int homes_start(struct netd *n)
 {
 	ctl_register(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
 	home_explain_start(n);
-	return kddm_link(n->sets.apps, &app_linker, n);
+	return kddm_link(n->sets.apps, &app_linker, n) ?: away_ports_start(n);
 }

@@ -2,11 +2,18 @@
 /* Sends localhost port queries to netd and dispatches the answers. */
 #include "userland/streams/loopback/port_ask.h"
 
+#include <fcntl.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
 
+#include "userland/lib/proto/away_ports.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/tcp_call.h"
+#include "userland/streams/requests.h"
 
 #define TIMEOUT_MS 1000
 
@@ -43,20 +50,33 @@ void port_ask(const char *home, const char *near, uint16_t port, bool datagrams)
 	ask_begin(&is, on_netd_reply);
 }
 
+/* Could another node serve this port? Only this node's own localhost is known without netd. */
+static bool may_be_remote(const struct ask_for *is)
+{
+	size_t at = is->datagrams ? offsetof(struct away_ports, udp) : offsetof(struct away_ports, tcp);
+	_close_ int file = open(AWAY_PORTS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	uint8_t bits;
+
+	if (*is->near || strcmp(is->node, requests_node))
+		return true;
+	return file >= 0 && pread(file, &bits, 1, (off_t)(at + is->port / 8)) == 1 &&
+	       bits & 1 << is->port % 8;
+}
+
 int64_t port_ask_turn(int64_t now_ms)
 {
 	int64_t until = INT64_MAX;
 
 	for (struct ask *a = asks, *next; a; a = next) {
-		int64_t end = a->silent_ms + TIMEOUT_MS;
-
 		next = a->next;
 		if (a->is.kind != ASK_PORT)
 			continue;
-		if (end <= now_ms)
+		if (a->silent_ms + TIMEOUT_MS <= now_ms && may_be_remote(&a->is))
+			a->silent_ms = now_ms;
+		if (a->silent_ms + TIMEOUT_MS <= now_ms)
 			finish_query(a, NULL);
-		else if (end < until)
-			until = end;
+		else if (a->silent_ms + TIMEOUT_MS < until)
+			until = a->silent_ms + TIMEOUT_MS;
 	}
 	return until;
 }

@@ -9,7 +9,7 @@
 struct port_answer {
 	const char *home; /* the home node whose localhost was queried */
 	uint16_t port;	  /* host byte order */
-	const char *node; /* the listener's node; NULL if there is none or netd did not answer */
+	const char *node; /* the listener's node; NULL if there is none */
 	const char *near; /* as in the query */
 };
 
@@ -19,8 +19,8 @@ struct port_answer {
  */
 void port_ask(const char *home, const char *near, uint16_t port, bool datagrams);
 /*
- * Time out unanswered queries, so that clients of a closed port do not hang while netd is down. Return the
- * time of the next call.
+ * Time out unanswered queries, so that clients of a closed port do not hang while netd is down. A query for a
+ * port that another node may serve waits until netd is back. Return the time of the next call.
  */
 int64_t port_ask_turn(int64_t now_ms);
 

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Keeps the file of lib/proto/away_ports.h up to date. */
+#ifndef SSI_NETD_AWAY_PORTS_H
+#define SSI_NETD_AWAY_PORTS_H
+
+struct netd;
+
+/* Return 0 or -errno. */
+int away_ports_start(struct netd *n);
+/* Remove the file after this node has left its cluster. */
+void away_ports_leave(void);
+
+#endif

@@ -36,6 +36,9 @@ $(call bpf_obj,bpf/migrate/lo_block.bpf.c)
 # Redirects loopback connections whose ends are on two nodes.
 $(call bpf_obj,bpf/loopback/loopback.bpf.c)
 
+# Recreates the loopback connections that a migrated listener had not accepted.
+$(call bpf_obj,bpf/loopback/loopback_pending.bpf.c)
+
 # Access control for UNIX sockets of applications away from their home node.
 $(call bpf_obj,bpf/loopback/unix_access.bpf.c)
 

@@ -9,6 +9,7 @@
 #define SSI_BPF_EMBRYO_H
 
 #include "dip_maps.h"
+#include "tcp_request.h"
 
 #define EMBRYO_TCP_LISTEN  10
 #define EMBRYO_TS	   8 /* kind of the TCP timestamps option */
@@ -19,24 +20,6 @@
 #define TCP_SYN 0x02
 #define TCP_RST 0x04
 #define TCP_ACK 0x10
-
-/* This must match the kernel's definition. */
-struct bpf_tcp_req_attrs {
-	__u32 rcv_tsval;
-	__u32 rcv_tsecr;
-	__u16 mss;
-	__u8 rcv_wscale;
-	__u8 snd_wscale;
-	__u8 ecn_ok;
-	__u8 wscale_ok;
-	__u8 sack_ok;
-	__u8 tstamp_ok;
-	__u8 usec_ts_ok;
-	__u8 reserved[3];
-};
-
-extern int bpf_sk_assign_tcp_reqsk(struct __sk_buff *skb, struct sock *sk, struct bpf_tcp_req_attrs *attrs,
-				   int attrs__sz) __ksym __weak;
 
 /* Entries last only seconds, so the map is not pinned. */
 struct {
@@ -180,16 +163,7 @@ static __always_inline int embryo_times(struct __sk_buff *skb, __u32 at, __u32 e
 static __always_inline int embryo_begin(struct __sk_buff *skb, __u32 at, const struct embryo_tcp *th,
 					const struct dip_embryo_key *k, const struct dip_embryo *e)
 {
-	struct bpf_tcp_req_attrs attrs = {
-		.mss = e->mss,
-		.rcv_wscale = e->rcv_wscale,
-		.snd_wscale = e->snd_wscale,
-		.ecn_ok = !!(e->flags & DIP_EMBRYO_ECN),
-		.wscale_ok = !!(e->flags & DIP_EMBRYO_WSCALE),
-		.sack_ok = !!(e->flags & DIP_EMBRYO_SACK),
-		.tstamp_ok = !!(e->flags & DIP_EMBRYO_TIMES),
-		.usec_ts_ok = !!(e->flags & DIP_EMBRYO_USEC),
-	};
+	struct bpf_tcp_req_attrs attrs = tcp_request_attrs(e);
 
 	if (attrs.tstamp_ok && embryo_times(skb, at, at + (th->doff >> 4) * 4, &attrs))
 		return 1;

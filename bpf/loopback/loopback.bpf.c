@@ -20,6 +20,7 @@
 #include "loopback_call.h"
 #include "loopback_datagram.h"
 #include "loopback_pair.h"
+#include "loopback_tag.h"
 #include "loopback_way.h"
 #include "vmlinux.h"
 
@@ -33,6 +34,8 @@ const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
 /* One bit per port that may have a connection from this node to a server on another one. */
 __u8 remote_ports[65536 / 8];
+/* One bit per port whose listener is migrating to or from this node. */
+__u8 moving_ports[65536 / 8];
 
 struct port_user {
 	__u64 cgroup, port;
@@ -229,43 +232,62 @@ static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 }
 
 /*
- * Is this node responsible for the connection? An application in the mode auto must not reach its home
- * node's server only because this node's is restarting, or listens on the other address of localhost. A
- * server with the same home is not recorded, because its clients follow it when it migrates.
+ * Is this node responsible for the connection? If not, *home becomes the home in whose localhost the server
+ * must be looked up.
+ *
+ * An application in the mode auto must not reach its home node's server only because this node's is
+ * restarting, has migrated, or listens on the other address of localhost. A server with the same home is not
+ * recorded, because its clients follow it when it migrates.
  */
-static __always_inline bool is_local_call(struct __sk_buff *skb, const struct loopback_pair *p, __u32 home)
+static __always_inline bool is_local_call(struct __sk_buff *skb, const struct loopback_pair *p, __u32 *home)
 {
 	const struct port_user user = {bpf_skb_cgroup_id(skb), p->to.port};
 	struct loopback_listener l = find_receiver(skb, p, false);
 	__u16 port = bpf_ntohs(p->to.port);
-	bool local = loopback_connect_is_local(home, port, l);
+	bool local = loopback_connect_is_local(*home, port, l);
 	const __u8 one = 1;
 
-	if (!(home & LOOPBACK_HOME_AUTO))
+	if (!(*home & LOOPBACK_HOME_AUTO))
 		return local;
-	if (bpf_map_lookup_elem(&used_ports, &user) && !l.is)
-		return true;
-	if (local && !loopback_same_home(l.home, home))
+	if (local && loopback_same_home(l.home, *home))
+		bpf_map_delete_elem(&used_ports, &user);
+	else if (local)
 		bpf_map_update_elem(&used_ports, &user, &one, BPF_NOEXIST);
-	return local || (!l.is && loopback_connect_is_local(home, port, find_other_family(skb, p->to.port)));
+	if (l.is)
+		return local;
+	if (bpf_map_lookup_elem(&used_ports, &user))
+		*home &= ~LOOPBACK_HOME_NUMBER;
+	return loopback_connect_is_local(*home, port, find_other_family(skb, p->to.port));
 }
 
-static __always_inline bool is_remote_port(__be16 port)
+static __always_inline bool has_port(const __u8 *ports, __be16 port)
 {
-	return remote_ports[port / 8] & 1 << port % 8;
+	return ports[port / 8] & 1 << port % 8;
+}
+
+static __always_inline int defer_syn(struct __sk_buff *skb)
+{
+	const __u32 tag = LOOPBACK_TAG_DEFERRED;
+
+	if (bpf_skb_store_bytes(skb, ETH_ALEN, &tag, sizeof(tag), 0) < 0)
+		return TC_ACT_SHOT;
+	return (int)bpf_redirect(device, 0);
 }
 
 /*
  * Handle a SYN. Unless a local listener is responsible, redirect it to ssi-streams, which finds the node
- * that is. ssi-streams also decides if the client may still be connected to another node's server.
+ * that is. ssi-streams also decides if the client may still be connected to another node's server. Nothing is
+ * decided while the port's listener migrates, because neither its final node nor its home is known here.
  */
 static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	__u32 home = caller_home(skb);
-	bool localhost = loopback_is_localhost(&p->to);
-	bool local = localhost && is_local_call(skb, p, home);
+	bool routed = loopback_is_localhost(&p->to) && skb->mark != LOOPBACK_MARK_RESENT, local;
 
-	if (!localhost || (local && !(loopback_uses_node(home) && is_remote_port(p->to.port)))) {
+	if (routed && has_port(moving_ports, p->to.port))
+		return defer_syn(skb);
+	local = routed && is_local_call(skb, p, &home);
+	if (!routed || (local && !(loopback_uses_node(home) && has_port(remote_ports, p->to.port)))) {
 		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}

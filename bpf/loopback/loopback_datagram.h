@@ -9,8 +9,9 @@
 #include <linux/types.h>
 
 /*
- * skb marks. LOOPBACK_MARK_RESENT marks an unread datagram that is being resent to its receiver.
- * LOOPBACK_MARK_REMOTE marks a datagram from another node that has not yet passed lo.
+ * skb marks. LOOPBACK_MARK_RESENT marks an unread datagram, or the SYN of an unaccepted connection, that a
+ * supervisor resends to its application. LOOPBACK_MARK_REMOTE marks a datagram from another node that has not
+ * yet passed lo.
  */
 #define LOOPBACK_MARK_RESENT 0x73736c6f
 #define LOOPBACK_MARK_REMOTE 0x73736c70

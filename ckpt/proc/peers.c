@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "ckpt/proc/peers.h"
 
+#include <arpa/inet.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,6 +35,7 @@ void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol)
 			   .rport = m->id.idiag_dport,
 			   .protocol = (uint8_t)protocol,
 			   .state = m->idiag_state,
+			   .family = m->idiag_family,
 			   .unsent = m->idiag_wqueue,
 			   .unread = m->idiag_rqueue,
 			   .inode = m->idiag_inode};
@@ -73,6 +76,19 @@ const struct peer *peers_server(const struct peers *p, int protocol, const struc
 	return find(p, &key) ?: (key.laddr = in6addr_any, find(p, &key));
 }
 
+/* The wildcard addresses of the two families compare equal, but may belong to different programs. */
+const struct peer *peers_listener(const struct peers *p, const struct peer *child)
+{
+	const struct peer *found = peers_server(p, child->protocol, &child->laddr, child->lport), *s = found;
+
+	while (s && s > p->sock && by_address(s - 1, found) == 0)
+		s--;
+	for (; s && s < p->sock + p->n && by_address(s, found) == 0; s++)
+		if (s->family == child->family)
+			return s;
+	return found;
+}
+
 const struct peer *peers_other(const struct peers *p, const struct peer *one)
 {
 	const struct peer key = {.protocol = one->protocol,
@@ -91,4 +107,13 @@ bool peers_loopback(const struct in6_addr *addr)
 {
 	return IN6_IS_ADDR_LOOPBACK(addr) ||
 	       (IN6_IS_ADDR_V4MAPPED(addr) && addr->s6_addr[12] == IN_LOOPBACKNET);
+}
+
+void peers_name(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
+{
+	char text[INET6_ADDRSTRLEN] = "";
+	bool four = IN6_IS_ADDR_V4MAPPED(addr);
+
+	inet_ntop(four ? AF_INET : AF_INET6, four ? &addr->s6_addr[12] : (void *)addr, text, sizeof(text));
+	snprintf(out, size, four ? "%s:%d" : "[%s]:%d", text, ntohs(port));
 }

@@ -17,9 +17,10 @@ struct peer {
 	struct in6_addr laddr, raddr; /* IPv4 is mapped to ::ffff:a.b.c.d; raddr is :: if unconnected */
 	uint16_t lport, rport;	      /* network byte order */
 	uint8_t protocol, state;      /* IPPROTO_TCP or IPPROTO_UDP; TCP_* state */
-	uint32_t unsent;	      /* bytes not yet acknowledged by the peer */
-	uint32_t unread;	      /* unread bytes, or pending connections for a listener */
-	ino_t inode;		      /* 0 if no process holds the socket */
+	uint8_t family;	 /* of the socket, which is AF_INET6 for an IPv4 peer of an IPv6 listener */
+	uint32_t unsent; /* bytes not yet acknowledged by the peer */
+	uint32_t unread; /* unread bytes, or pending connections for a listener */
+	ino_t inode;	 /* 0 if no process holds the socket */
 };
 
 struct peers {
@@ -38,7 +39,11 @@ const struct peer *peers_other(const struct peers *p, const struct peer *one);
 /* Returns the socket that listens or receives datagrams at this address and port, or NULL. */
 const struct peer *peers_server(const struct peers *p, int protocol, const struct in6_addr *addr,
 				uint16_t port);
+/* Returns the listener on which an unaccepted TCP connection waits, or NULL. */
+const struct peer *peers_listener(const struct peers *p, const struct peer *child);
 
 bool peers_loopback(const struct in6_addr *addr);
+/* Formats an address as ADDRESS:PORT or [ADDRESS]:PORT. `port` is in network byte order. */
+void peers_name(const struct in6_addr *addr, uint16_t port, char *out, size_t size);
 
 #endif

@@ -3,7 +3,8 @@
  * Recreates loopback connections from an application to itself that were waiting for accept(). netd
  * recreates other pending connections by injecting packets, but cannot inject loopback packets. Here the
  * client sockets are available, so each one reconnects from the same port and resends its data. The server
- * has not sent anything yet, so neither end notices.
+ * has not sent anything yet, so neither end notices. A connection whose client has been closed gets a
+ * substitute client. ssi-streams recreates the connections of other programs.
  *
  * The clients disconnect before loopback traffic is unblocked. Otherwise a retransmission would find no
  * connection, and the resulting reset would kill the client socket.
@@ -23,6 +24,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bpf/loopback/loopback_datagram.h"
 #include "ckpt/sockets/replay.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/sockets/open.h"
@@ -176,14 +178,17 @@ static int disconnect_silently(const struct caller *c)
 	return 0;
 }
 
+/* The mark lets the SYN pass while ssi-streams defers the other clients of the migrating listener. */
 static int connect_client(const struct caller *c)
 {
 	struct pollfd p = {.fd = c->fd, .events = POLLOUT};
+	int mark = get_option(c->fd, SOL_SOCKET, SO_MARK), err;
 
-	if (connect(c->fd, (const struct sockaddr *)&c->peer, size_of(&c->peer)) == 0)
-		return 0;
-	if (errno != EINPROGRESS)
-		return -errno;
+	set_option(c->fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
+	err = connect(c->fd, (const struct sockaddr *)&c->peer, size_of(&c->peer)) < 0 ? -errno : 0;
+	set_option(c->fd, SOL_SOCKET, SO_MARK, mark);
+	if (err != -EINPROGRESS)
+		return err;
 	if (poll(&p, 1, CONNECT_MS) != 1)
 		return -ETIMEDOUT;
 	return -get_option(c->fd, SOL_SOCKET, SO_ERROR);

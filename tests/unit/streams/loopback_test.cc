@@ -294,6 +294,13 @@ TEST(End, PacketsFromMigratingEndAreQueued)
 	EXPECT_EQ(packet_way(END_ELSEWHERE, END_HERE, false), WAY_HERE);
 }
 
+/* The client must not complete a handshake with one node while its repeated SYN goes to another. */
+TEST(End, LateRepliesAreDroppedDuringALookup)
+{
+	EXPECT_EQ(packet_way(END_SOUGHT, END_HERE, false), WAY_NOWHERE);
+	EXPECT_EQ(packet_way(END_HERE, END_SOUGHT, true), WAY_WAITS);
+}
+
 /* ---- the table of split connections ---- */
 
 struct SplitConnection : testing::Test {

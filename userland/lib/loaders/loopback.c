@@ -18,6 +18,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/lo_settings.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/loaders/loopback_accept.h"
 #include "userland/lib/loaders/unix_access.h"
 
 #define DEVICE	 "ssi-lo%d" /* numbered: a previous process's device may still exist */
@@ -92,6 +93,8 @@ static int load(unsigned int index)
 	if (!err && unix_access_guard(bpf_map__fd(loaded->maps.guests)) < 0)
 		log_info("this kernel has no BPF LSM: only file ownership and mode protect the UNIX sockets "
 			 "of applications from other home nodes");
+	if (!err)
+		loopback_accept_load();
 	return err;
 }
 
@@ -235,6 +238,14 @@ void loopback_mark_port(uint16_t port, bool on)
 bool loopback_port_is_marked(uint16_t port)
 {
 	return loaded && loaded->bss->remote_ports[port / 8] & 1 << port % 8;
+}
+
+void loopback_defer_port(uint16_t port, bool on)
+{
+	uint8_t *bits = loaded ? &loaded->bss->moving_ports[port / 8] : NULL, bit = (uint8_t)(1 << port % 8);
+
+	if (bits)
+		*bits = on ? *bits | bit : *bits & (uint8_t)~bit;
 }
 
 /* ---- In-kernel forwarding ---- */

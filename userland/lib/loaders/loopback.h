@@ -68,6 +68,11 @@ uint32_t loopback_caller(const struct loopback_pair *p);
  */
 void loopback_mark_port(uint16_t port, bool on);
 bool loopback_port_is_marked(uint16_t port);
+/*
+ * Starts or stops deferring the connection attempts to a port, which is in network byte order. They are read
+ * from the device with LOOPBACK_TAG_DEFERRED, and their connections are not redirected.
+ */
+void loopback_defer_port(uint16_t port, bool on);
 /* Removes all state, including any left by a killed process. */
 void loopback_close(void);
 

@@ -216,11 +216,27 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
+static bool on_ready_there(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.pending = json_is_true(json_object_get(answer, "pending"));
+	return true;
+}
+
+/* The source recreates the connections after a rollback. */
+static bool on_ready_here(void *arg, json_t *answer)
+{
+	((struct move_source *)arg)->localhost.pending &= json_is_true(json_object_get(answer, "pending"));
+	return true;
+}
+
 const struct step source_streams_there = {.begin = await_there,
+					  .done = on_ready_there,
 					  .failed = on_streams_failed,
 					  .what = "cannot relay local connections on the target"};
-const struct step source_streams_here = {
-	.begin = await_here, .failed = on_streams_failed, .what = "cannot relay local connections"};
+const struct step source_streams_here = {.begin = await_here,
+					 .done = on_ready_here,
+					 .failed = on_streams_failed,
+					 .what = "cannot relay local connections"};
 
 /* ---- notes ---- */
 

@@ -14,6 +14,7 @@ struct move_source;
 struct move_localhost {
 	json_t *target, *source, *home;
 	json_t *open; /* see HELD_OPEN_REQUEST */
+	bool pending; /* both nodes can recreate unaccepted loopback TCP connections */
 };
 
 /* Before the checks: query the three nodes. */

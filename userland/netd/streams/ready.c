@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "userland/lib/proto/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/netd.h"
@@ -20,6 +21,7 @@ struct wait {
 	struct peer_call *call;
 	uint64_t until_ms;
 	int fd; /* the connection with the pending request, or negative */
+	struct streams_reply reply;
 };
 
 static void free_wait(uv_handle_t *timer)
@@ -29,14 +31,13 @@ static void free_wait(uv_handle_t *timer)
 
 static bool has_answered(struct wait *w)
 {
-	int32_t answer;
 	ssize_t n;
 
 	if (w->fd < 0)
 		w->fd = streams_notify(w->netd);
 	if (w->fd < 0)
 		return false;
-	n = recv(w->fd, &answer, sizeof(answer), MSG_DONTWAIT);
+	n = recv(w->fd, &w->reply, sizeof(w->reply), MSG_DONTWAIT);
 	if (n > 0 || (n < 0 && errno == EAGAIN))
 		return n > 0;
 	close_fd(&w->fd);
@@ -52,7 +53,7 @@ static void poll_streams(uv_timer_t *timer)
 	if (!ready && uv_now(timer->loop) < w->until_ms)
 		return;
 	peer_call_answer(w->call,
-			 ready ? json_object()
+			 ready ? json_pack("{sb}", "pending", w->reply.features & STREAMS_RECREATES_PENDING)
 			       : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
 	close_fd(&w->fd);
 	uv_close((uv_handle_t *)timer, free_wait);

@@ -2,23 +2,92 @@
 /* Updates the locations of an application's loopback UDP sockets during a migration. */
 #include "userland/streams/loopback/datagram_moves.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/streams/loop.h"
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/local_socket.h"
 #include "userland/streams/loopback/split_list.h"
 #include "userland/streams/loopback/reserve.h"
 #include "userland/streams/requests.h"
 
+#define RECENT_MS     10000 /* a peer that was used in this time may be waiting for a reply */
+#define PEERS_MAX     512
 #define CLOSE_WAIT_MS 50 /* time allowed for a killed process to close its sockets */
 
 static void set(char *to, size_t size, const char *name)
 {
 	snprintf(to, size, "%s", name ?: "");
 }
+
+/* ---- the peers of a migrating application ---- */
+
+/* This node's own knowledge takes precedence. */
+static void learn_peer(json_t *entry, const struct loopback_end *at)
+{
+	const char *home = json_string_value(json_object_get(entry, "home"));
+	const char *node = json_string_value(json_object_get(entry, "node"));
+	struct place *p = home && node && strcmp(node, requests_node) && !place_find(home, at)
+				  ? place_get(home, at)
+				  : NULL;
+
+	if (!p)
+		return;
+	set(p->is.node, sizeof(p->is.node), node);
+	place_settle(p);
+}
+
+struct peer_list {
+	const char *home;
+	json_t *list;
+	size_t limit;
+};
+
+/* netd knows the sockets with fixed ports. */
+static void list_peer(const struct peer_list *l, const struct loopback_end *at, const char *node)
+{
+	if (reserve_is_ephemeral(ntohs(at->port)) && json_array_size(l->list) < l->limit)
+		json_array_append_new(l->list, json_pack("{so ss ss}", "peer", split_list_address(at), "home",
+							 l->home, "node", node));
+}
+
+static void list_if_recent(struct place *p, void *arg)
+{
+	const struct peer_list *l = arg;
+
+	if (p->is.place == END_ELSEWHERE && *p->is.node && p->used_ms + RECENT_MS > loop_now() &&
+	    strcmp(p->home, l->home) == 0)
+		list_peer(l, &p->at, p->is.node);
+}
+
+static void list_local(const struct loopback_end *at, void *arg)
+{
+	list_peer(arg, at, requests_node);
+}
+
+/* The sockets on the home node need no entry, because netd names that node for every unknown port. */
+void datagrams_list_peers(const char *app, json_t *list)
+{
+	size_t limit = json_array_size(list) + PEERS_MAX, i;
+	struct peer_list l = {away_app_home_of(app), list, limit < SPLIT_LIST_MAX ? limit : SPLIT_LIST_MAX};
+	bool has_sockets = false;
+	json_t *entry;
+
+	json_array_foreach(list, i, entry)
+		has_sockets |= json_object_get(entry, "own") && !json_object_get(entry, "other");
+	if (!has_sockets)
+		return;
+	if (strcmp(l.home, requests_node))
+		local_udp_sockets(list_local, &l);
+	places_each(list_if_recent, &l);
+}
+
+/* ---- the application's sockets ---- */
 
 /*
  * The target node does not know the application's home node yet, so the source node adds it and its own
@@ -29,6 +98,11 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 	struct loopback_end at;
 	struct place *p;
 
+	if (split_list_peer(entry, &at) == 0) {
+		if (op == STREAMS_MEET)
+			learn_peer(entry, &at);
+		return;
+	}
 	if (op == STREAMS_PART) {
 		json_object_set_new(entry, "home", json_string(away_app_home_of(app)));
 		json_object_set_new(entry, "node", json_string(requests_node));

@@ -16,6 +16,12 @@
  */
 void datagrams_part(const char *app, enum streams_op op, json_t *entry);
 /*
+ * On the source node, append the sockets that may be waiting for a reply from the application. netd does not
+ * know clients, so the target could not route replies to them. The application's sockets must be frozen
+ * already, or a new client could be missed.
+ */
+void datagrams_list_peers(const char *app, json_t *list);
+/*
  * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
  * for _WENT, or NULL if unknown.
  */

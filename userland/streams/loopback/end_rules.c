@@ -26,6 +26,9 @@ enum packet_way packet_way(enum end_place sender, enum end_place receiver, bool 
 	/* sent by a stale copy of the socket */
 	if (by_lo && (sender == END_ELSEWHERE || sender == END_GONE))
 		return WAY_NOWHERE;
+	/* a late reply to an earlier SYN, from a node that the queued SYN may not go to */
+	if (sender == END_SOUGHT)
+		return WAY_NOWHERE;
 	if ((by_lo && end_moves(sender)) || end_moves(receiver))
 		return WAY_WAITS;
 	if (receiver == END_GONE)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Single and batched sock_diag queries for TCP sockets. */
+/* Single and batched sock_diag queries. */
 #include "userland/streams/loopback/local_socket.h"
 
 #include <errno.h>
@@ -13,6 +13,7 @@
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/kernel/sock_diag.h"
 
+#define LOOPBACK   1   /* ifindex of lo in every network namespace */
 #define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */
 #define ANSWER_MAX 256 /* only the start of a reply is needed */
 
@@ -45,6 +46,7 @@ static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
 	body.sdiag_family = four ? AF_INET : AF_INET6;
 	body.sdiag_protocol = IPPROTO_TCP;
 	body.idiag_states = ~0U;
+	body.id.idiag_if = LOOPBACK; /* also find sockets that are bound to lo */
 	put_end(&p->from, four, body.id.idiag_src, &body.id.idiag_sport);
 	put_end(&p->to, four, body.id.idiag_dst, &body.id.idiag_dport);
 	body.id.idiag_cookie[0] = body.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
@@ -60,6 +62,34 @@ int local_socket(const struct loopback_pair *p)
 
 	err = err ?: nl_talk(nl, put_request(buf, p), found, &state);
 	return err < 0 && err != -ENOENT ? err : state;
+}
+
+static int found_any(const struct nlmsghdr *nlh, void *any)
+{
+	*(bool *)any = true;
+	return MNL_CB_OK;
+}
+
+bool local_listener(const struct loopback_end *at)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	struct loopback_pair p = {.from = *at, .to = *at};
+	bool any = false;
+
+	p.to.port = 0; /* no connection has this port */
+	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
+		nl_talk(nl, put_request(buf, &p), found_any, &any);
+	return any;
+}
+
+void local_socket_destroy(const struct loopback_pair *p)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	struct nlmsghdr *nlh = put_request(buf, p);
+
+	nlh->nlmsg_type = SOCK_DESTROY;
+	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
+		nl_talk(nl, nlh, NULL, NULL);
 }
 
 static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
@@ -82,6 +112,41 @@ uint64_t local_socket_cgroup(const struct loopback_pair *p)
 	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
 		nl_talk(nl, put_request(buf, p), found_cgroup, &cgroup);
 	return cgroup;
+}
+
+/* ---- UDP sockets ---- */
+
+struct udp_visitor {
+	void (*fn)(const struct loopback_end *at, void *arg);
+	void *arg;
+};
+
+static int found_udp(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	const struct udp_visitor *v = arg;
+	const __be32 *addr = m->id.idiag_src;
+	bool six = m->idiag_family == AF_INET6, any = !addr[0] && !(six && (addr[1] | addr[2] | addr[3]));
+	struct loopback_end at = {.addr = {[10] = 0xff, [11] = 0xff, [12] = IN_LOOPBACKNET, [15] = 1},
+				  .port = m->id.idiag_sport};
+
+	if (!any)
+		memcpy(at.addr + (six ? 0 : 12), addr, six ? 16 : 4);
+	if (loopback_is_localhost(&at))
+		v->fn(&at, v->arg);
+	if (any && six)
+		v->fn(&(struct loopback_end){.addr = {[15] = 1}, .port = at.port}, v->arg);
+	return MNL_CB_OK;
+}
+
+void local_udp_sockets(void (*fn)(const struct loopback_end *at, void *arg), void *arg)
+{
+	struct udp_visitor v = {fn, arg};
+
+	if (!nl && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
+		return;
+	sock_diag_each(nl, AF_INET, IPPROTO_UDP, ~0U, found_udp, &v);
+	sock_diag_each(nl, AF_INET6, IPPROTO_UDP, ~0U, found_udp, &v);
 }
 
 /* ---- batched queries ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Looks up the state of local TCP sockets through sock_diag. */
+/* Looks up local sockets through sock_diag. */
 #ifndef SSI_STREAMS_LOCAL_SOCKET_H
 #define SSI_STREAMS_LOCAL_SOCKET_H
 
@@ -17,7 +17,13 @@ int local_socket(const struct loopback_pair *p);
  * program or its peer has closed it.
  */
 uint64_t local_socket_cgroup(const struct loopback_pair *p);
+/* Return true if a local socket accepts connections to this address. */
+bool local_listener(const struct loopback_end *at);
+/* Destroy the socket that sends in direction p, if the kernel permits it. */
+void local_socket_destroy(const struct loopback_pair *p);
 /* Like local_socket(), for n connections, batched to save system calls. */
 void local_sockets(const struct loopback_pair *p, size_t n, int *state);
+/* Call fn for each localhost address at which a local UDP socket receives. */
+void local_udp_sockets(void (*fn)(const struct loopback_end *at, void *arg), void *arg);
 
 #endif

@@ -8,18 +8,23 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bpf/loopback/loopback_tag.h"
 #include "userland/streams/loopback/redirect.h"
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/loopback/link.h"
+#include "userland/streams/loopback/listener_moves.h"
 #include "userland/streams/loopback/open_server.h"
+#include "userland/streams/loopback/pending.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/tcp_call.h"
 #include "userland/streams/loopback/tunnel.h"
+#include "userland/streams/protocol/datagram.h"
 
-#define ROUND	    64	 /* packets per call, for fairness */
-#define HOPS_MAX    8	 /* limits forwarding between nodes with stale locations */
+#define ROUND	    64	       /* packets per call, for fairness */
+#define FAR	    (1U << 31) /* a distance between sequence numbers that exceeds every window */
+#define HOPS_MAX    8	       /* limits forwarding between nodes with stale locations */
 #define TAKEOVER_MS 2000 /* time for supervisors to re-register after the previous instance was killed */
 
 /* ---- routing ---- */
@@ -56,16 +61,17 @@ void packets_send(const struct packet *p, const char *node)
 
 /*
  * Send RST, as the kernel does for a closed socket. If p is a probe from upkeep.c, its ACK number is wrong
- * and the RST would be ignored. So also send a probe, whose reply has the right number.
+ * and the RST would be ignored. So also send a probe, whose reply has the right number. The reply to a
+ * probe is not probed again, or two nodes that do not know the connection would never stop.
  */
 static void refuse(const struct packet *p, const char *node)
 {
-	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, p->ack + (1U << 31));
+	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, p->ack + FAR);
 
 	if (p->flags & TH_RST)
 		return;
 	packets_send(&reset, node);
-	if (p->flags & TH_ACK)
+	if (p->flags & TH_ACK && (p->ack || p->seq != FAR))
 		packets_send(&probe, node);
 }
 
@@ -98,6 +104,7 @@ static void learn_sender(struct parted *c, struct end *sender, const char *node)
 static void route(const struct packet_frame *f, bool by_lo)
 {
 	struct end *sender, *receiver;
+	enum packet_way way;
 	struct parted *c;
 	struct packet p;
 
@@ -110,7 +117,10 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 	if (!by_lo && !is_syn(&p))
 		learn_sender(c, sender, f->origin);
-	switch (packet_way(sender->place, receiver->place, by_lo)) {
+	way = packet_way(sender->place, receiver->place, by_lo);
+	if (c->pending && (way == WAY_HERE || way == WAY_THERE) && !pending_passes(c, &p))
+		return;
+	switch (way) {
 	case WAY_NOWHERE:
 		break;
 	case WAY_HERE:
@@ -130,6 +140,17 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
+/* If the ports are in use, reset the SYN so that the client picks another port instead of retrying for minutes. */
+static void receive_syn(const struct packet_frame *f, const struct packet *p)
+{
+	if (listener_moves_affect(&p->pair))
+		listener_moves_defer(&p->pair, f->origin);
+	else if (tcp_call_in(&p->pair, f->origin))
+		route(f, false);
+	else
+		refuse(p, f->origin);
+}
+
 /* The sender is on the frame's origin node or, if that field is empty, on the node that sent the frame. */
 void packets_received(const char *node, const struct packet_frame *f)
 {
@@ -145,14 +166,10 @@ void packets_received(const char *node, const struct packet_frame *f)
 		return;
 	}
 	whole = packet_read(f->data, f->len, &p) == 0;
-	/*
-	 * If the ports are in use, reset the SYN so that the client picks another port instead of retrying
-	 * for minutes.
-	 */
 	if (whole && tunnel_is_probe(&p))
 		tunnel_answered(node, &p);
-	else if (whole && is_syn(&p) && !tcp_call_in(&p.pair, is.origin))
-		refuse(&p, is.origin);
+	else if (whole && is_syn(&p))
+		receive_syn(&is, &p);
 	else
 		route(&is, false);
 }
@@ -187,12 +204,26 @@ static uint32_t take_interface(char *data)
 	return interface;
 }
 
+/* Handle a segment that a local socket has sent. */
+static void send_segment(const struct packet_frame *f)
+{
+	struct packet p;
+	uint32_t tag;
+
+	if (packet_read(f->data, f->len, &p) < 0)
+		return;
+	memcpy(&tag, f->data + DATAGRAM_WORD, sizeof(tag));
+	if (tag == LOOPBACK_TAG_DEFERRED)
+		listener_moves_defer(&p.pair, NULL);
+	else if (!is_syn(&p) || tcp_call_out(&p.pair))
+		route(f, true);
+}
+
 static void read_device(void *of, uint32_t events)
 {
 	static char data[PACKET_MAX];
 	struct packet_frame f = {.data = data};
 	uint32_t interface;
-	struct packet p;
 	ssize_t n;
 
 	(void)of;
@@ -202,11 +233,8 @@ static void read_device(void *of, uint32_t events)
 		interface = take_interface(data);
 		if (interface && tunnel_from(interface))
 			take_from_tunnel(tunnel_from(interface), &f);
-		if (interface || datagrams_sent(data, f.len))
-			continue;
-		if (packet_read(data, f.len, &p) == 0 && is_syn(&p))
-			tcp_call_out(&p.pair);
-		route(&f, true);
+		if (!interface && !datagrams_sent(data, f.len))
+			send_segment(&f);
 	}
 }
 
@@ -230,7 +258,7 @@ int packets_begin(void)
 static bool is_all_local(void)
 {
 	return !split_taken() && !datagrams_any_remote() && !away_apps_any() && !requests_away &&
-	       outlives_ms == INT64_MAX;
+	       !listener_moves_any() && outlives_ms == INT64_MAX;
 }
 
 int64_t packets_turn(int64_t now_ms)

@@ -15,12 +15,13 @@ static struct loopback_pair reverse_pair(const struct loopback_pair *p)
  * p is the direction from `sender` to `receiver`. Failing to enable the tunnel is harmless, because
  * ssi-streams keeps relaying; failing to disable it is an error.
  */
-static int update_route(const struct end *sender, const struct end *receiver, const struct loopback_pair *p)
+static int update_route(const struct parted *c, const struct end *sender, const struct end *receiver,
+			const struct loopback_pair *p)
 {
 	struct tunnel_way way = {0};
 	int err;
 
-	if (sender->place == END_HERE && receiver->place == END_ELSEWHERE)
+	if (sender->place == END_HERE && receiver->place == END_ELSEWHERE && !c->pending)
 		way = tunnel_to(receiver->node);
 	err = loopback_carry(p, way.interface, way.room);
 	return way.interface ? 0 : err;
@@ -30,7 +31,7 @@ int redirect_settle(const struct parted *c)
 {
 	const struct loopback_pair other = reverse_pair(&c->pair);
 
-	return update_route(&c->from, &c->to, &c->pair) ?: update_route(&c->to, &c->from, &other);
+	return update_route(c, &c->from, &c->to, &c->pair) ?: update_route(c, &c->to, &c->from, &other);
 }
 
 static void update_if_on_node(struct parted *c, void *node)

@@ -72,6 +72,8 @@ struct parted *split_anew(const struct loopback_pair *p, struct end **sender, st
 	c->from = c->to = (struct end){0};
 	c->cgroup = 0;
 	c->closed = false;
+	c->pending = NULL;
+	c->silent = 0;
 	c->since = time(NULL);
 	*sender = &c->from;
 	*receiver = &c->to;
@@ -158,7 +160,8 @@ int split_settle(struct parted *c)
 	const struct end *a = &c->from, *b = &c->to;
 	bool away = is_away(a) && is_away(b);
 
-	if ((a->place == END_HERE && b->place == END_HERE) || (away && !*a->node && !*b->node)) {
+	if ((a->place == END_HERE && b->place == END_HERE && !c->pending) ||
+	    (away && !*a->node && !*b->node)) {
 		split_forget(c);
 		return 0;
 	}

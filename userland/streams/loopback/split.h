@@ -20,6 +20,8 @@ struct end {
 	uint64_t sent; /* bytes relayed from this end, including retransmissions */
 };
 
+struct pending;
+
 struct parted {
 	struct parted *next; /* next in the hash bucket */
 	struct loopback_pair pair;
@@ -34,6 +36,8 @@ struct parted {
 	bool closed;
 	uint32_t near; /* SOUGHT: away_app_number() of the node whose server the client is already using, or 0 */
 	uint32_t came; /* tunnel packet count at the last redirect_heard() */
+	/* set while the server's end is being recreated; pending.c owns it and must see every packet */
+	struct pending *pending;
 };
 
 /*

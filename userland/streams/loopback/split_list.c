@@ -13,8 +13,7 @@
 
 #include "userland/lib/util/cleanup.h"
 
-#define ENTRIES_MAX 4096
-#define ENTRY_TEXT  512 /* maximum bytes of JSON per entry */
+#define TEXT_MAX (80 << 20) /* the data of unaccepted connections takes most of this */
 
 json_t *split_list_read(int file, int *err)
 {
@@ -23,19 +22,17 @@ json_t *split_list_read(int file, int *err)
 	struct stat st;
 	ssize_t n;
 
-	*err = file < 0 || fstat(file, &st) < 0	       ? -EINVAL
-	       : st.st_size > ENTRIES_MAX * ENTRY_TEXT ? -E2BIG
-						       : 0;
+	*err = file < 0 || fstat(file, &st) < 0 ? -EINVAL : st.st_size > TEXT_MAX ? -E2BIG : 0;
 	if (*err)
 		return NULL;
 	text = malloc((size_t)st.st_size + 1);
 	n = text ? pread(file, text, (size_t)st.st_size, 0) : -1;
 	if (n >= 0)
 		list = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, NULL);
-	*err = n < 0				     ? -EIO
-	       : !json_is_array(list)		     ? -EINVAL
-	       : json_array_size(list) > ENTRIES_MAX ? -E2BIG
-						     : 0;
+	*err = n < 0					? -EIO
+	       : !json_is_array(list)			? -EINVAL
+	       : json_array_size(list) > SPLIT_LIST_MAX ? -E2BIG
+							: 0;
 	if (!*err)
 		return list;
 	json_decref(list);
@@ -74,8 +71,25 @@ int split_list_end(json_t *entry, struct loopback_end *out)
 	return read_end(json_string_value(json_object_get(entry, "own")), out);
 }
 
+int split_list_peer(json_t *entry, struct loopback_end *out)
+{
+	return read_end(json_string_value(json_object_get(entry, "peer")), out);
+}
+
 int split_list_pair(json_t *entry, struct loopback_pair *out)
 {
 	return split_list_end(entry, &out->from)
 		       ?: read_end(json_string_value(json_object_get(entry, "other")), &out->to);
+}
+
+json_t *split_list_address(const struct loopback_end *e)
+{
+	char addr[INET6_ADDRSTRLEN];
+
+	return json_sprintf("[%s]:%u", inet_ntop(AF_INET6, e->addr, addr, sizeof(addr)), ntohs(e->port));
+}
+
+json_t *split_list_entry(const struct loopback_pair *p)
+{
+	return json_pack("{so so}", "own", split_list_address(&p->from), "other", split_list_address(&p->to));
 }

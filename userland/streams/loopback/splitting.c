@@ -8,9 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/datagram_moves.h"
+#include "userland/streams/loopback/listener_moves.h"
 #include "userland/streams/loopback/local_socket.h"
 #include "userland/streams/loopback/packets.h"
+#include "userland/streams/loopback/pending.h"
 #include "userland/streams/loopback/split_list.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/reserve.h"
@@ -32,7 +35,8 @@ struct outcome {
  * p is the direction from end e. Check that its socket still exists, because a frozen socket can be closed
  * without sending FIN or RST.
  */
-static bool apply_outcome(struct end *e, const struct loopback_pair *p, const struct outcome *o)
+static bool apply_outcome(const struct parted *c, struct end *e, const struct loopback_pair *p,
+			  const struct outcome *o)
 {
 	enum end_place was = e->place;
 
@@ -43,7 +47,7 @@ static bool apply_outcome(struct end *e, const struct loopback_pair *p, const st
 		set_node(e, o->node);
 	if (o->op == STREAMS_WENT && o->node && !*o->node && e->place == END_ELSEWHERE && !*e->node)
 		e->place = END_GONE;
-	if (was != e->place && e->place == END_HERE && local_socket(p) == 0)
+	if (was != e->place && e->place == END_HERE && !c->pending && local_socket(p) == 0)
 		e->place = END_GONE;
 	return was != e->place;
 }
@@ -58,7 +62,7 @@ static void reserve(struct parted *c, const struct end *e, const struct loopback
 static void apply_to_both_ends(struct parted *c, void *arg)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
-	bool from = apply_outcome(&c->from, &c->pair, arg), to = apply_outcome(&c->to, &back, arg);
+	bool from = apply_outcome(c, &c->from, &c->pair, arg), to = apply_outcome(c, &c->to, &back, arg);
 
 	if (!from && !to)
 		return;
@@ -68,6 +72,15 @@ static void apply_to_both_ends(struct parted *c, void *arg)
 		reserve(c, &c->to, &back);
 	upkeep_probe(c);
 	packets_changed(c);
+}
+
+/* Unaccepted connections go first, so that new ones cannot take their places in the accept queue. */
+static void apply_to_all(struct outcome o)
+{
+	if (o.op == STREAMS_RUNS || o.op == STREAMS_STAYS)
+		pending_resume(o.app);
+	split_each(apply_to_both_ends, &o);
+	listener_moves_over(o.app, o.op);
 }
 
 /*
@@ -82,15 +95,14 @@ static struct {
 static void apply_deferred_runs(void)
 {
 	if (runs.is)
-		split_each(apply_to_both_ends, &(struct outcome){runs.app, NULL, STREAMS_RUNS});
+		apply_to_all((struct outcome){runs.app, NULL, STREAMS_RUNS});
 	runs.is = false;
 }
 
 int64_t splitting_turn(int64_t now_ms)
 {
-	(void)now_ms;
 	apply_deferred_runs();
-	return INT64_MAX;
+	return pending_turn(now_ms);
 }
 
 void splitting_over(const char *app, enum streams_op op, const char *node)
@@ -100,7 +112,7 @@ void splitting_over(const char *app, enum streams_op op, const char *node)
 	if (runs.is)
 		snprintf(runs.app, sizeof(runs.app), "%s", app);
 	else
-		split_each(apply_to_both_ends, &(struct outcome){app, node, op});
+		apply_to_all((struct outcome){app, node, op});
 	datagrams_over(app, op, node);
 }
 
@@ -126,7 +138,7 @@ static int freeze_end(const char *app, const struct loopback_pair *p, json_t *en
 	json_object_set_new(entry, "node",
 			    json_string(other->place == END_ELSEWHERE && *other->node ? other->node
 										      : requests_node));
-	return split_settle(c);
+	return pending_load(c, p, entry) ?: split_settle(c);
 }
 
 /*
@@ -188,17 +200,77 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 		other->place = END_HERE;
 	else if (other->place == END_ELSEWHERE && !here)
 		set_node(other, node);
-	return split_settle(c);
+	return pending_load(c, p, entry) ?: split_settle(c);
 }
 
-static bool is_datagram(json_t *entry)
+static bool is_connection(json_t *entry)
 {
-	return !json_object_get(entry, "other");
+	return json_object_get(entry, "other");
+}
+
+/*
+ * Remove the unaccepted connections whose client no longer exists on any node. The supervisor recreates
+ * those with a substitute client, because relaying them would end in a reset.
+ */
+static void omit_abandoned(json_t *list)
+{
+	for (size_t i = json_array_size(list); i--;) {
+		json_t *entry = json_array_get(list, i);
+		struct loopback_pair p;
+
+		if (json_object_get(entry, "pending") && split_list_pair(entry, &p) == 0 &&
+		    !loopback_takes(&p) &&
+		    local_socket(&(struct loopback_pair){.from = p.to, .to = p.from}) == 0)
+			json_array_remove(list, i);
+	}
+}
+
+/* `sockets` is NULL on the source node, and comes from sockets_here() on the target. */
+static int register_entries(const char *app, json_t *list, size_t from, const int *sockets)
+{
+	enum streams_op op = sockets ? STREAMS_MEET : STREAMS_PART;
+	int err = 0;
+
+	for (size_t i = from; !err && i < json_array_size(list); i++) {
+		json_t *entry = json_array_get(list, i), *port = json_object_get(entry, "listener");
+		struct loopback_pair p;
+
+		if (port)
+			listener_moves_begin(app, op, (uint16_t)json_integer_value(port));
+		else if (!is_connection(entry))
+			datagrams_part(app, op, entry);
+		else if ((err = split_list_pair(entry, &p)) == 0)
+			err = sockets ? receive_end(app, &p, entry, sockets + 2 * i)
+				      : freeze_end(app, &p, entry);
+	}
+	return err;
+}
+
+static int begin_on_source(const char *app, json_t *list, int file)
+{
+	size_t listed;
+	int err;
+
+	omit_abandoned(list);
+	listed = json_array_size(list);
+	err = register_entries(app, list, 0, NULL);
+	if (err)
+		return err;
+	pending_list_absent(app, list);
+	datagrams_list_peers(app, list);
+	return register_entries(app, list, listed, NULL) ?: pending_save(list) ?: split_list_write(file, list);
+}
+
+static int begin_on_target(const char *app, json_t *list)
+{
+	_free_ int *sockets = sockets_here(list);
+
+	return sockets ? register_entries(app, list, 0, sockets) : -ENOMEM;
 }
 
 int splitting_begin(const char *app, enum streams_op op, int file)
 {
-	int err, *sockets = NULL;
+	int err;
 	json_t *list = split_list_read(file, &err), *entry;
 	struct loopback_pair p;
 	size_t i;
@@ -206,24 +278,12 @@ int splitting_begin(const char *app, enum streams_op op, int file)
 	if (!list)
 		return err;
 	apply_deferred_runs();
-	json_array_foreach(list, i, entry) err = err ?: is_datagram(entry) ? 0 : split_list_pair(entry, &p);
+	json_array_foreach(list, i, entry) err = err ?: is_connection(entry) ? split_list_pair(entry, &p) : 0;
 	err = err ?: packets_begin();
-	if (!err && op == STREAMS_MEET && !(sockets = sockets_here(list)))
-		err = -ENOMEM;
-	json_array_foreach(list, i, entry)
-	{
-		if (!err && is_datagram(entry))
-			datagrams_part(app, op, entry);
-		else
-			err = err		       ?: split_list_pair(entry, &p)
-			      ?: op == STREAMS_PART ? freeze_end(app, &p, entry)
-						    : receive_end(app, &p, entry, sockets + 2 * i);
-	}
-	if (!err && op == STREAMS_PART)
-		err = split_list_write(file, list);
+	if (!err)
+		err = op == STREAMS_PART ? begin_on_source(app, list, file) : begin_on_target(app, list);
 	if (err < 0)
 		splitting_over(app, op == STREAMS_PART ? STREAMS_STAYS : STREAMS_UNDONE, NULL);
-	free(sockets);
 	json_decref(list);
 	return err;
 }

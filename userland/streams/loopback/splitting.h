@@ -20,7 +20,7 @@ int splitting_begin(const char *app, enum streams_op op, int file);
  * for _WENT, or NULL if unknown.
  */
 void splitting_over(const char *app, enum streams_op op, const char *node);
-/* Do the work that splitting_over() deferred. This never requests a timer. */
+/* Do the work that splitting_over() deferred. Return the time of the next call. */
 int64_t splitting_turn(int64_t now_ms);
 
 #endif

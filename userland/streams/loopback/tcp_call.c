@@ -10,6 +10,7 @@
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/listener_moves.h"
 #include "userland/streams/loopback/local_socket.h"
 #include "userland/streams/loopback/open_server.h"
 #include "userland/streams/loopback/packets.h"
@@ -27,6 +28,11 @@ static void apply_port_answer(struct parted *c, void *arg)
 
 	if (!is_sought(&c->to, &c->pair.to, a) || strcmp(c->near ? away_app_home(c->near) : "", a->near))
 		return;
+	if (a->node && strcmp(a->node, away_app_home(0)) == 0 && listener_moves_affect(&c->pair)) {
+		listener_moves_defer(&c->pair, NULL);
+		split_forget(c);
+		return;
+	}
 	if (!a->node) {
 		packets_refuse(c);
 		return;
@@ -47,35 +53,50 @@ void tcp_call_found(const struct port_answer *a)
 
 /* ---- new connections ---- */
 
-void tcp_call_out(const struct loopback_pair *p)
+/*
+ * A client that is migrating repeats its SYN on the node where it resumes. A retransmission is obsolete if
+ * the client has received the SYN-ACK meanwhile.
+ */
+bool tcp_call_out(const struct loopback_pair *p)
 {
 	uint32_t home = loopback_caller(p);
 	struct end *caller, *called;
-	struct parted *c = split_anew(p, &caller, &called);
+	struct parted *c = split_find(p, &caller, &called);
 	const char *near;
 
+	if (c &&
+	    (end_moves(caller->place) || (caller->place == END_HERE && local_socket(p) == TCP_ESTABLISHED))) {
+		split_settle(c); /* the tc program has reset its entry */
+		return false;
+	}
+	c = split_anew(p, &caller, &called);
 	if (!c)
-		return;
+		return true;
 	near = loopback_uses_node(home) ? open_server_node(p) : NULL;
 	if (!near && home & LOOPBACK_HOME_LOCAL) {
 		split_forget(c);
-		return;
+		return true;
 	}
 	c->near = near ? away_app_number(near) : 0;
 	caller->place = END_HERE;
 	called->place = END_SOUGHT;
 	snprintf(called->node, sizeof(called->node), "%s", away_app_home(home & LOOPBACK_HOME_NUMBER));
 	port_ask(called->node, c->near ? near : "", ntohs(p->to.port), false);
+	return true;
 }
 
 static bool is_open(const struct loopback_pair *p)
 {
 	int state = local_socket(p);
 
-	return state > 0 && state != TCP_TIME_WAIT;
+	return state > 0 && state != TCP_TIME_WAIT && state != TCP_SYN_RECV;
 }
 
-/* Is another client, on this node or a third one, connected to this server from the same port? */
+/*
+ * Is another client, on this node or a third one, connected to this server from the same port? An unfinished
+ * handshake does not count, because its client may have migrated. Neither does an entry that only forwards,
+ * because it outlasts its connection.
+ */
 static bool is_taken(const struct loopback_pair *p, const char *node)
 {
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
@@ -83,7 +104,7 @@ static bool is_taken(const struct loopback_pair *p, const char *node)
 
 	if (!split_find(p, &caller, &called) || caller->place != END_ELSEWHERE)
 		return is_open(p);
-	return strcmp(caller->node, node) && (called->place != END_HERE || is_open(&back));
+	return strcmp(caller->node, node) && (end_moves(called->place) || is_open(&back));
 }
 
 struct parted *tcp_call_in(const struct loopback_pair *p, const char *node)
@@ -91,13 +112,19 @@ struct parted *tcp_call_in(const struct loopback_pair *p, const char *node)
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
 	struct end *caller, *called;
 	struct parted *c = is_taken(p, node) ? NULL : split_anew(p, &caller, &called);
+	int state;
 
 	if (!c)
 		return NULL;
 	caller->place = END_ELSEWHERE;
 	snprintf(caller->node, sizeof(caller->node), "%s", node);
 	called->place = END_HERE;
-	loopback_take(&back, false); /* also resets the counters of an older connection with these ports */
+	/*
+	 * Reset the counters of an older connection with these ports. The redirection must not lapse while a
+	 * socket can send, as after a retransmitted SYN, because this node would answer with RST.
+	 */
+	if (loopback_takes(&back) && ((state = local_socket(&back)) == 0 || state == TCP_TIME_WAIT))
+		loopback_take(&back, false);
 	if (packets_begin() == 0 && split_settle(c) == 0)
 		return c;
 	return NULL;

@@ -9,8 +9,11 @@
 #include "userland/streams/loopback/split.h"
 #include "userland/streams/loopback/port_ask.h"
 
-/* Handle a local client's SYN. Unless the server is local, queue its packets and look up the server's node. */
-void tcp_call_out(const struct loopback_pair *p);
+/*
+ * Handle a local client's SYN. Unless the server is local, queue its packets and look up the server's node.
+ * Return false if the SYN must be dropped.
+ */
+bool tcp_call_out(const struct loopback_pair *p);
 /* Handle netd's answer to a port query: forward or reset the connections that were waiting for it. */
 void tcp_call_found(const struct port_answer *a);
 /*

@@ -107,7 +107,7 @@ static void check_connection(struct parted *c, void *arg)
 	}
 	if (redirect_heard(c))
 		c->silent = 0;
-	if (!c->silent++)
+	if (c->pending || !c->silent++)
 		return;
 	if (is_closed(&c->from, &c->pair) || is_closed(&c->to, &p) ||
 	    (is_away(&c->from) && is_away(&c->to) &&

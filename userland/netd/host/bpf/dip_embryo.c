@@ -1,18 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Manages the BPF map of pending connections to recreate, and lists handshakes in progress. */
-#include <errno.h>
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <bpf/bpf.h>
 #include <bpf/btf.h>
 #include <bpf/libbpf.h>
 
 #include "dip_bpf_int.h"
-#include "bpf/migrate/half_open.h"
-#include "userland/lib/util/cleanup.h"
-
-#include "handshakes.skel.h"
+#include "userland/lib/loaders/handshakes.h"
 
 #define REQSK_KFUNC "bpf_sk_assign_tcp_reqsk"
 
@@ -32,42 +25,17 @@ bool dip_embryo_known(void)
 
 void dip_half_open_load(struct dip_bpf *d)
 {
-	LIBBPF_OPTS(bpf_link_create_opts, opts);
-	struct handshakes *skel = handshakes__open_and_load();
-
-	d->half_open_fd = -1;
-	if (!skel)
-		return;
-	d->half_open_fd =
-		bpf_link_create(bpf_program__fd(skel->progs.half_open_each), 0, BPF_TRACE_ITER, &opts);
-	handshakes__destroy(skel); /* the link keeps the program loaded */
+	d->half_open_fd = handshakes_open();
 }
 
 int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 {
-	_close_ int fd = d->half_open_fd < 0 ? -1 : bpf_iter_create(d->half_open_fd);
-	struct half_open h;
-	ssize_t n;
-
-	if (fd < 0)
-		return d->half_open_fd < 0 ? -EOPNOTSUPP : fd;
-	while ((n = read(fd, &h, sizeof(h))) == sizeof(h) && h.family)
-		fn(arg, &h);
-	return n < 0 ? -errno : 0;
-}
-
-/* With SYN cookies disabled, the kernel also ignores request sockets created by BPF. */
-static bool cookies_on(void)
-{
-	_close_ int fd = open("/proc/sys/net/ipv4/tcp_syncookies", O_RDONLY | O_CLOEXEC);
-	char c = '0';
-
-	return fd >= 0 && read(fd, &c, 1) == 1 && c != '0';
+	return handshakes_each(d->half_open_fd, fn, arg);
 }
 
 bool dip_bpf_embryo_can(const struct dip_bpf *d)
 {
-	return d->embryos && cookies_on();
+	return d->embryos && handshakes_cookies_on();
 }
 
 int dip_bpf_embryo_put(struct dip_bpf *d, const struct dip_embryo_key *k, const struct dip_embryo *e)

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Tags of TCP segments that ssi-streams and the BPF programs exchange. A tag is stored in the first four
+ * bytes of the source MAC field, which is otherwise zero on lo.
+ */
+#ifndef SSI_LOOPBACK_TAG_H
+#define SSI_LOOPBACK_TAG_H
+
+#include <linux/types.h>
+#include <ssi/dip.h>
+
+#include "loopback_pair.h"
+
+/* From loopback.bpf.c: a SYN for the port of a migrating listener, which has not been routed. */
+#define LOOPBACK_TAG_DEFERRED 0x66656464
+/* To loopback_pending.bpf.c: the final ACK of a handshake, with a struct loopback_handshake after the packet. */
+#define LOOPBACK_TAG_HANDSHAKE 0x6b616868
+
+struct loopback_handshake {
+	struct loopback_pair pair; /* from the client to the server */
+	struct dip_embryo agreed;
+	__u32 clock; /* the server's TCP timestamp clock */
+};
+
+#endif

@@ -170,6 +170,15 @@ static bool is_taken(int state)
 	return state > 0 && state != TCP_TIME_WAIT;
 }
 
+/* A request socket outlasts the listener that left this node, so it is destroyed when the end returns. */
+static bool is_in_use(const struct loopback_pair *p, int state)
+{
+	if (state != TCP_SYN_RECV || local_listener(&p->from))
+		return is_taken(state);
+	local_socket_destroy(p);
+	return is_taken(local_socket(p));
+}
+
 /*
  * Register the arriving end on the target node. Local knowledge of the other end takes precedence over the
  * entry, which may be stale. sockets comes from sockets_here().
@@ -187,7 +196,7 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 		return node ? -ENOMEM : -EINVAL;
 	reserved = c->reserved;
 	reserve_end(&c->reserved);
-	if (!reserved && is_taken(sockets[0]))
+	if (!reserved && is_in_use(p, sockets[0]))
 		return -EADDRINUSE;
 	/* the stored state is from an older connection */
 	if (known && other->place == END_HERE && !is_taken(sockets[1])) {

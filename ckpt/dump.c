@@ -135,10 +135,12 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes. The downtime begins here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: j->reached(j, CKPT_FROZEN);
+	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
+	/* The supervisor lists the accept queues next, so they must no longer change. */
+	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: hide_connections(j); /* first, so that the later steps skip these fds */
-	err = err ?: recheck_frozen(j) ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH);
+	err = err ?: recheck_frozen(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
 	err = err ?: pack_directories(j);

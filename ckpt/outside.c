@@ -36,7 +36,6 @@
 
 static struct peers *node_sockets; /* listed during the freeze; NULL once inspected */
 static json_t *late_peers;	   /* refusals for connections made since the check; NULL until inspected */
-static json_t *relayed_conns;	   /* connections whose packets can be relayed */
 
 /* The state of the fast path in the current dump. */
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
@@ -45,20 +44,21 @@ static int fast_sockets;
 static void forget_peers(void)
 {
 	json_decref(late_peers);
-	json_decref(relayed_conns);
-	late_peers = relayed_conns = NULL;
+	late_peers = NULL;
 	ckpt_peers_free(take_ptr(node_sockets));
 }
 
 static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct peers *node = take_ptr(node_sockets);
+	json_t *relayed = o->streams ? json_array() : NULL;
 
 	forget_peers();
-	relayed_conns = o->streams ? json_array() : NULL;
 	fastpath_omit(fast == FAST_UNUSED ? NULL : pids, o->dir);
-	late_peers = ckpt_peers(pids, node ?: ckpt_peers_list(), relayed_conns);
+	late_peers = ckpt_peers(pids, node ?: ckpt_peers_list(), relayed);
 	fds_restrict_end();
+	loopback_detach(relayed, o->streams, o->dir, o->relays_pending);
+	json_decref(relayed);
 }
 
 struct ckpt_open *ckpt_outside_open(const struct ckpt_outside *o, const pid_t *pids)
@@ -145,13 +145,25 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 	return err;
 }
 
+static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+{
+	bool written = ckpt_options_save(all, o->dir) == 0 &&
+		       ckpt_queues_save(all, o->dir, o->accepts, loopback_take_record) == 0;
+	int err = loopback_send_records(o->streams, o->dir, error);
+
+	if (err || written)
+		return err;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
+	return -ENOSPC;
+}
+
 static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open *all,
 			    const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0, lost;
 
 	err = err ?: socket_state_save(all, o->dir, o->streams, error);
-	err = err ?: loopback_detach(relayed_conns, o->streams, o->dir, error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_detached(error) ?: keep_pipes(o, all, stdio, error);
 	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
 			"runs elsewhere",
@@ -159,10 +171,7 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	if (!err && socket_state_loses_senders())
 		o->lost("some unread datagrams of a UNIX socket have lost their sender's address", 0,
 			"the senders must repeat requests that get no reply");
-	if (err || (ckpt_options_save(all, o->dir) == 0 && ckpt_queues_save(all, o->dir, o->accepts) == 0))
-		return err;
-	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
-	return -ENOSPC;
+	return err ?: save_sockets(o, all, error);
 }
 
 static int count_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])

@@ -32,6 +32,7 @@ struct ckpt_outside {
 	const char *home;    /* dump: the application's home node, or "" if unknown */
 	enum ckpt_tcp tcp;
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
+	bool relays_pending;  /* dump: ssi-streams can do that for localhost clients */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
 	bool old_target;      /* dump: the target ignores the state of ckpt/sockets/state.h */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */

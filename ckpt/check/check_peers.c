@@ -84,13 +84,14 @@ static bool is_node_local(const struct peer *s)
 
 static bool is_closed(const struct peer *s)
 {
-	return !s->inode && s->state != TCP_ESTABLISHED && s->state != TCP_CLOSE_WAIT;
+	return !s->inode && s->state != TCP_ESTABLISHED && s->state != TCP_CLOSE_WAIT &&
+	       s->state != TCP_SYN_RECV;
 }
 
 /* A connection that is waiting for accept() belongs to its listener. */
 static const struct peer *holder(const struct check *c, const struct peer *s)
 {
-	return s->inode ? s : peers_server(&c->peers, s->protocol, &s->laddr, s->lport);
+	return s->inode ? s : peers_listener(&c->peers, s);
 }
 
 /* Returns the process outside the application that holds the socket, or 0. */
@@ -133,15 +134,6 @@ void check_name_process(pid_t pid, char *out, size_t size)
 
 /* ---- refusals ---------------------------------------------------------------------------------------- */
 
-static void name_address(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
-{
-	char text[INET6_ADDRSTRLEN] = "";
-	bool four = IN6_IS_ADDR_V4MAPPED(addr);
-
-	inet_ntop(four ? AF_INET : AF_INET6, four ? &addr->s6_addr[12] : (void *)addr, text, sizeof(text));
-	snprintf(out, size, four ? "%s:%d" : "[%s]:%d", text, ntohs(port));
-}
-
 /*
  * `own` is a socket of the application, held by a process or queued on its listener. The refusal shows the
  * address of the server side.
@@ -153,35 +145,33 @@ static void refuse(struct check *c, const struct peer *own, ino_t inode, const c
 	const struct holder *at = holders_among(&c->own, c->pids, inode);
 	char where[64];
 
-	name_address(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport, where,
-		     sizeof(where));
+	peers_name(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport, where,
+		   sizeof(where));
 	check_refuse(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
-static bool is_loopback(const struct peer *s)
+/* Packets can be relayed if both addresses are loopback addresses. */
+static bool can_relay(const struct peer *s)
 {
 	return peers_loopback(&s->laddr) && peers_loopback(&s->raddr);
-}
-
-/*
- * Packets can be relayed if both addresses are loopback addresses. A connection that is waiting for
- * accept() does not qualify, because it is in no image.
- */
-static bool can_relay(const struct peer *own)
-{
-	return own->inode && is_loopback(own);
 }
 
 /* UDP sockets are skipped here; follow_datagrams() lists them all. */
 static void follow(json_t *list, const struct peer *own)
 {
 	char here[64], there[64];
+	json_t *entry;
 
 	if (own->protocol == IPPROTO_UDP)
 		return;
-	name_address(&own->laddr, own->lport, here, sizeof(here));
-	name_address(&own->raddr, own->rport, there, sizeof(there));
-	json_array_append_new(list, json_pack("{ss ss}", "own", here, "other", there));
+	peers_name(&own->laddr, own->lport, here, sizeof(here));
+	peers_name(&own->raddr, own->rport, there, sizeof(there));
+	entry = json_pack("{ss ss}", "own", here, "other", there);
+	if (!own->inode)
+		json_object_update_new(entry, json_pack("{ss sI}", "pending",
+							own->state == TCP_SYN_RECV ? "handshake" : "queued",
+							"unread", (json_int_t)own->unread));
+	json_array_append_new(list, entry);
 }
 
 /* `holder` is the process that holds the other end, or 0 if that end is on another node. */
@@ -196,12 +186,6 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 	}
 	if (holder)
 		check_name_process(holder, who, sizeof(who));
-	if (c->follow && is_loopback(own)) {
-		snprintf(reason, sizeof(reason), "the application has not yet accepted a connection from %s",
-			 who);
-		refuse(c, own, inode, reason, "try again when the application is less busy");
-		return;
-	}
 	snprintf(reason, sizeof(reason),
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
 	if (can_relay(own) && c->parted)
@@ -212,11 +196,38 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 	c->refusals = refusals;
 }
 
+/* The peer's closed socket stays on this node, so the rest of its data can only arrive through the relay. */
+static void refuse_undelivered(struct check *c, const struct peer *own, ino_t inode)
+{
+	json_t *refusals = c->refusals;
+
+	if (can_relay(own) && c->follow) {
+		follow(c->follow, own);
+		return;
+	}
+	if (can_relay(own) && c->parted)
+		c->refusals = c->parted;
+	refuse(c, own, inode,
+	       "the peer has closed this connection, but some of its data has not been delivered yet",
+	       "try again after the program has read the data");
+	if (c->refusals == c->parted)
+		check_set_peer_name(c, "a program that has closed its end");
+	c->refusals = refusals;
+}
+
 static void check_one(struct check *c, const struct peer *own, ino_t inode)
 {
 	const struct peer *other = peers_other(&c->peers, own), *has;
 	pid_t pid;
 
+	/* ssi-streams completes an interrupted handshake, even if the application is its own client. */
+	if (c->follow && can_relay(own) &&
+	    (own->state == TCP_SYN_RECV || (other && other->state == TCP_SYN_RECV))) {
+		follow(c->follow, own);
+		return;
+	}
+	if (own->state == TCP_SYN_RECV)
+		return;
 	/*
 	 * A connection that its peer closed long ago has no other end either, but does not block migration.
 	 */
@@ -227,10 +238,7 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 		return;
 	if (own->protocol == IPPROTO_TCP && is_closed(other)) {
 		if (other->unsent)
-			refuse(c, own, inode,
-			       "the peer has closed this connection, but some of its data has not been "
-			       "delivered yet",
-			       "try again after the program has read the data");
+			refuse_undelivered(c, own, inode);
 		return;
 	}
 	has = holder(c, other);
@@ -301,12 +309,30 @@ static void follow_datagrams(const struct check *c)
 		if (s->protocol != IPPROTO_UDP || !is_own(c, s->inode) ||
 		    (!any && !peers_loopback(&s->laddr)))
 			continue;
-		name_address(any ? &four : &s->laddr, s->lport, own, sizeof(own));
+		peers_name(any ? &four : &s->laddr, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
 		if (!any)
 			continue;
-		name_address(&in6addr_loopback, s->lport, own, sizeof(own));
+		peers_name(&in6addr_loopback, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
+	}
+}
+
+#define ENTRIES_MAX 4096 /* the limit of ssi-streams */
+
+/* Lists the ports of the TCP listeners that localhost clients can reach, so that these clients wait. */
+static void follow_listeners(const struct check *c)
+{
+	uint16_t last = 0;
+
+	for (size_t i = 0; i < c->peers.n && json_array_size(c->follow) < ENTRIES_MAX; i++) {
+		const struct peer *s = &c->peers.sock[i];
+
+		if (s->state != TCP_LISTEN || s->lport == last || !is_own(c, s->inode) ||
+		    !(IN6_IS_ADDR_UNSPECIFIED(&s->laddr) || peers_loopback(&s->laddr)))
+			continue;
+		last = s->lport;
+		json_array_append_new(c->follow, json_pack("{si}", "listener", ntohs(s->lport)));
 	}
 }
 
@@ -357,8 +383,10 @@ json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow)
 	free(node);
 	fds_each(pids, collect, &c);
 	check_peers(&c);
-	if (follow)
+	if (follow) {
 		follow_datagrams(&c);
+		follow_listeners(&c);
+	}
 	free_check(&c);
 	return c.refusals;
 }
@@ -387,7 +415,7 @@ void check_services(json_t *files, const pid_t *pids)
 		other = peers_other(&c.peers, s);
 		if (!other || other->rport || is_own(&c, other->inode))
 			continue;
-		name_address(&s->raddr, s->rport, where, sizeof(where));
+		peers_name(&s->raddr, s->rport, where, sizeof(where));
 		check_name_process(holder_outside(&c, other->inode), name, sizeof(name));
 		snprintf(key, sizeof(key), ":%s", where);
 		json_object_set_new(files, key, json_pack("{ss}", "taker", name));

@@ -4,7 +4,7 @@
  * are only peeked at, so they are still queued if the migration is aborted. Connections must be accepted to
  * be inspected; they then stay in repair mode and belong to this process. They cannot be put back into the
  * accept queue, so the kernel recreates them on whichever node the program resumes
- * (bpf/datapath/pending_conn.h).
+ * (bpf/datapath/pending_conn.h, or userland/streams/loopback/pending.h for localhost clients).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -47,6 +47,7 @@ struct saving {
 	struct records all, inner;
 	struct records datagrams; /* loopback datagrams; see datagrams.c */
 	bool connections;
+	ckpt_relay_fn *relay;
 	uint8_t *buffer;
 };
 
@@ -308,6 +309,8 @@ static bool save_connection(struct saving *s, int fd)
 		return false;
 	q.fin = info.tcpi_state == TCP_CLOSE_WAIT;
 	read_negotiated(&q, fd, &info);
+	if (is_loopback(&q) && s->relay(&q, data))
+		return true;
 	to = is_loopback(&q) ? &s->inner : &s->all;
 	put(to, &q, sizeof(q));
 	put(to, data, q.len);
@@ -391,9 +394,9 @@ static int write_file(const struct records *r, const char *dir, const char *name
 	return fd < 0 || write(fd, r->file, r->len) != (ssize_t)r->len ? -EIO : 0;
 }
 
-int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections)
+int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections, ckpt_relay_fn *relay)
 {
-	struct saving s = {.connections = connections};
+	struct saving s = {.connections = connections, .relay = relay};
 	int err = holding_find(&s.holding, IPPROTO_UDP)
 			  ?: (connections ? holding_find(&s.holding, IPPROTO_TCP) : 0);
 

@@ -83,9 +83,11 @@ int ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char
  * Saves any unread datagrams and, if `connections` is set, unaccepted connections to the image directory
  * (lib/proto/queued.h). The frozen sockets keep their datagrams. This process holds the connections until
  * ckpt_queues_drop(). Pass `silent` if they have been or will be recreated from the file; otherwise their
- * peers get a reset.
+ * peers get a reset. A loopback connection is offered to `relay` first, and is not saved if that returns true.
  */
-int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections);
+struct queued;
+typedef bool ckpt_relay_fn(const struct queued *q, const uint8_t *data);
+int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections, ckpt_relay_fn *relay);
 void ckpt_queues_drop(bool silent);
 /*
  * Unaccepted loopback connections from the application to itself are saved in a separate file, and

@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/loaders/loopback_accept.h"
+#include "userland/lib/proto/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
@@ -42,9 +44,10 @@ char requests_node[STREAMS_NODE_MAX];
 bool requests_away, requests_left;
 enum streams_mode requests_mode;
 
-static void answer(int to, int32_t err, int fd)
+static void answer(int to, int32_t err, uint32_t features, int fd)
 {
-	struct iovec iov = {&err, sizeof(err)};
+	struct streams_reply reply = {err, features};
+	struct iovec iov = {&reply, features ? sizeof(reply) : sizeof(err)};
 	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
 	FDPASS_BUFFER(control, 1);
 
@@ -236,7 +239,7 @@ int64_t requests_turn(int64_t now_ms)
 	if (now_ms < waiting.until_ms && is_draining(now_ms))
 		return waiting.look_ms;
 	mark_leaving(waiting.app);
-	answer(waiting.to, 0, -1);
+	answer(waiting.to, 0, 0, -1);
 	close(waiting.to);
 	waiting.to = -1;
 	return INT64_MAX;
@@ -435,7 +438,9 @@ void requests_take(int from)
 	else if (!err && !waits)
 		mark_leaving(rq.app);
 	if (!waits) {
-		answer(from, err, given);
+		answer(from, err,
+		       rq.op == STREAMS_HERE && loopback_accept_works() ? STREAMS_RECREATES_PENDING : 0,
+		       given);
 		close(from);
 	}
 	close_fd(&given);

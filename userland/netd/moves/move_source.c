@@ -128,6 +128,7 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_object_set_new(request, "able", json_boolean(s->awaits));
 	json_object_set_new(request, "alone", json_boolean(s->alone));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
+	json_object_set_new(request, "pending", json_boolean(s->localhost.pending));
 	json_object_set_new(request, "to", json_string(move_source_target(s)));
 	json_object_set_new(request, "rounds", json_integer(s->sent.rounds));
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));

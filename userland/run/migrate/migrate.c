@@ -143,6 +143,7 @@ struct ckpt_outside migrate_outside(void)
 				     .home = run.home,
 				     .tcp = migrate_tcp(),
 				     .accepts = !migration.terms.closed,
+				     .relays_pending = migration.terms.pending,
 				     .fastpath = migration.terms.fastpath,
 				     .old_target = migration.terms.old_sockets,
 				     .frozen_at_ms = migration.frozen_at_ms,
@@ -221,6 +222,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 		.old_sockets = json_is_false(json_object_get(args, "socket_state")),
 		.awaits = json_is_true(json_object_get(args, "able")),
 		.streams = json_is_true(json_object_get(args, "streams")),
+		.pending = json_is_true(json_object_get(args, "pending")),
 	};
 
 	snprintf(terms.to, sizeof(terms.to), "%s", json_string_value(json_object_get(args, "to")) ?: "");

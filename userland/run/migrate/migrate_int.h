@@ -62,6 +62,7 @@ struct migrate_terms {
 	bool old_sockets;	   /* the target ignores the state of ckpt/sockets/state.h */
 	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
 	bool streams;		   /* UNIX connections to local programs can be split across nodes */
+	bool pending;		   /* unaccepted localhost connections can be split too */
 	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
 	bool keep_images;	   /* set by `thaw`: keep the images for `seal` */
 	/* Target only. */

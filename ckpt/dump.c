@@ -100,7 +100,7 @@ static void find_watched(struct ckpt_job *j, const pid_t *pids)
 {
 	bool complete;
 
-	j->watched = root_watched(pids, &complete);
+	j->watched = root_watched(pids, j->data, &complete);
 }
 
 /*

@@ -55,12 +55,12 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 					   "inotify",	"[fanotify]",  "[pidfd]"};
 	char reason[128];
 
-	if (strcmp(kind, "inotify") == 0 && check_watches(f))
+	if (strcmp(kind, "inotify") == 0 && check_watches(c, f))
 		check_refuse_fd(c, f,
 				"an inotify watch on a file system without file handles, such as an overlay "
 				"or /proc, cannot be migrated",
 				"configure the program to poll, or to watch files on another file system");
-	else if (strcmp(kind, "[fanotify]") == 0 && check_watches(f))
+	else if (strcmp(kind, "[fanotify]") == 0 && check_watches(c, f))
 		check_refuse_fd(c, f,
 				"a fanotify mark on a file system without file handles, such as an overlay, "
 				"cannot be migrated",
@@ -576,7 +576,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	if (pids && *pids) {
 		check_mounts(&c, *pids, data);
 		check_own_mounts(&c);
-		check_image_watches(&c);
+		check_overlay_watches(&c);
 	}
 	for (const pid_t *p = pids; p && *p; p++) {
 		check_namespaces(&c, *p);

@@ -62,8 +62,8 @@ bool check_is_zombie(pid_t pid);
  * an inotify fd has watches that CRIU cannot reopen.
  */
 int check_stat_inside(pid_t pid, const char *path, struct stat *st);
-bool check_watches(const struct ckpt_fd *f);
-void check_image_watches(struct check *c);
+bool check_watches(const struct check *c, const struct ckpt_fd *f);
+void check_overlay_watches(struct check *c);
 /*
  * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database() refuses
  * one that is in a data directory.

@@ -46,9 +46,10 @@ static bool lacks_file_handles(pid_t pid, unsigned int device)
 	return false;
 }
 
-bool check_watches(const struct ckpt_fd *f)
+bool check_watches(const struct check *c, const struct ckpt_fd *f)
 {
 	unsigned int device, last = 0;
+	unsigned long long inode;
 	char path[64], line[512];
 	bool lost = false;
 	FILE *info;
@@ -56,12 +57,9 @@ bool check_watches(const struct ckpt_fd *f)
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
 	info = fopen(path, "re");
 	while (info && !lost && fgets(line, sizeof(line), info)) {
-		bool on_inode = sscanf(line, "inotify wd:%*x ino:%*x sdev:%x", &device) == 1 ||
-				sscanf(line, "fanotify ino:%*x sdev:%x", &device) == 1;
-
-		if (!on_inode || device == last)
+		if (!root_parse_watch(line, &inode, &device) || device == last)
 			continue;
-		lost = !root_is_overlay(f->pid, device) && lacks_file_handles(f->pid, device);
+		lost = !root_is_searched(f->pid, c->data, device) && lacks_file_handles(f->pid, device);
 		last = device;
 	}
 	if (info)
@@ -69,12 +67,18 @@ bool check_watches(const struct ckpt_fd *f)
 	return lost;
 }
 
-void check_image_watches(struct check *c)
+void check_overlay_watches(struct check *c)
 {
 	bool complete;
 
-	json_decref(root_watched(c->pids, &complete));
-	if (!complete)
+	json_decref(root_watched(c->pids, c->data, &complete));
+	if (!complete && !image_root.file)
+		check_refuse(c, *c->pids, -1, "",
+			     "on a file system without file handles, such as an overlay, a file watch "
+			     "migrates only "
+			     "if it is one of a few hundred in a data directory, and the overlay has xino=on",
+			     "configure the program to poll, or to watch files on another file system");
+	else if (!complete)
 		check_refuse(
 			c, *c->pids, -1, IMAGE_ROOT,
 			"the program has inotify watches on deleted files of the image, or on hundreds of "

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Finds the files that programs watch with inotify in an image's overlay. CRIU normally gets their paths
+ * Finds the files that programs watch in an image's overlay, or in a data directory on an overlay. CRIU normally gets their paths
  * from file handles, which an overlay cannot decode. It then searches a list of paths for the inode number,
  * and this module supplies that list.
  */
@@ -11,12 +11,14 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Returns true if the kernel's device number `device` is that of the overlay in which `pid` runs. */
-bool root_is_overlay(pid_t pid, unsigned int device);
+/* Parses a line of fdinfo. Returns false unless it describes an inotify watch or a fanotify mark on an inode. */
+bool root_parse_watch(const char *line, unsigned long long *inode, unsigned int *device);
+/* Returns true if root_watched() searches the overlay with the kernel's device number `device`. */
+bool root_is_searched(pid_t pid, char *const *data, unsigned int device);
 /*
- * Returns a new array of the watched paths, or NULL if the processes watch nothing in the overlay. `pids` is
+ * Returns a new array of the watched paths, or NULL if the processes watch nothing in these overlays. `pids` is
  * 0-terminated. Sets *complete to false if a file has no path or if the list is too long for CRIU.
  */
-json_t *root_watched(const pid_t *pids, bool *complete);
+json_t *root_watched(const pid_t *pids, char *const *data, bool *complete);
 
 #endif

@@ -184,11 +184,11 @@ step "netssi's own reads put no events into the application's fanotify group"
 # observe NAME CLASS MASK: watch a file in the data directory, and never read the events.
 observe()
 {
-	on n1 sh -c "mkdir /run/$1; echo text >/run/$1/file"
-	on n1 ssi-run --detach --name "$1" --data "/run/$1" python3 -uc "
+	on n1 sh -c "mkdir /var/lib/$1; echo text >/var/lib/$1/file"
+	on n1 ssi-run --detach --name "$1" --data "/var/lib/$1" python3 -uc "
 import ctypes, time
 libc = ctypes.CDLL(None)
-assert libc.fanotify_mark(libc.fanotify_init($2, 0), 1, ctypes.c_uint64($3), -100, b'/run/$1/file') == 0
+assert libc.fanotify_mark(libc.fanotify_init($2, 0), 1, ctypes.c_uint64($3), -100, b'/var/lib/$1/file') == 0
 print('watching')
 time.sleep(1000)"
 	wait_for "the mark" 10 on n1 sh -c "netctl logs $1 | grep watching"
@@ -197,7 +197,7 @@ observe observer 0 0x31 # FAN_ACCESS, FAN_CLOSE_NOWRITE and FAN_OPEN
 for node in n3 n1; do
 	says 0 'copied during the downtime' n1 netctl migrate observer $node
 done
-assert_eq "$(on n1 cat /run/observer/file)" text
+assert_eq "$(on n1 cat /var/lib/observer/file)" text
 stop observer
 
 step "an executable whose path changes is reported"

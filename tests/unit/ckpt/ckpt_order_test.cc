@@ -52,7 +52,7 @@ int root_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-json_t *root_watched(const pid_t *, bool *)
+json_t *root_watched(const pid_t *, char *const *, bool *)
 {
 	return nullptr;
 }

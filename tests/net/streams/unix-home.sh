@@ -16,7 +16,7 @@ def bind(name):
     s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM if name.endswith("dgram") else socket.SOCK_STREAM)
     if name[0] == "/": os.makedirs(os.path.dirname(name), 0o750, exist_ok=True)
     s.bind(name.replace("@", "\0"))
-    if name[0] == "/": os.chown(name, 0, 33); os.chmod(name, 0o660)
+    if name[0] == "/": os.chown(name, -1, os.getgid() or 33); os.chmod(name, 0o660)
     if s.type == socket.SOCK_STREAM: s.listen(7)
     sockets[name] = s
 def close(name):
@@ -89,6 +89,23 @@ reaches_all @taken
 on n2 ssi-run --detach --home n1 --name second python3 /share/server @taken /run/second.sock
 reaches_all /run/second.sock
 assert_match "$(on n1 ss -Hxlp src @taken)" python3
+
+step "the home node creates only the paths that the socket's user could create there"
+on n1 mkdir -m 700 /tmp/private
+on n1 mkdir -m 755 /run/fixed
+on n2 install -d -o 1001 -g 1001 /tmp/private /run/fixed /run/service
+on n2 ssi-run --detach --home n1 --name user setpriv --reuid 1001 --regid 1001 --clear-groups \
+	python3 /share/server /tmp/private/socket /run/fixed/below/socket /run/service/socket /tmp/user.sock
+reaches_all /run/service/socket /tmp/user.sock
+assert_eq "$(on n1 find /tmp/private /run/fixed -mindepth 1)" "" "the entries in root's directories"
+on n2 netctl signal user KILL
+
+step "the paths of a private mount namespace are not created"
+on n2 ssi-run --detach --home n1 --calls all --name private unshare --mount sh -ec \
+	'mount -t tmpfs tmpfs /run; exec python3 /share/server /run/unshared/socket @unshared'
+reaches_all @unshared
+on n1 test ! -e /run/unshared
+on n2 netctl signal private KILL
 
 step "the application gets these sockets when it returns"
 on n1 netctl migrate db n1

@@ -30,7 +30,7 @@ static void send_list(void)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list = own_sockets_list(pids, run.opts.data);
+	json_t *list = own_sockets_list(pids, run.space.init, run.opts.data);
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);

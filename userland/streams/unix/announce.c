@@ -2,15 +2,19 @@
 #include "userland/streams/unix/announce.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "ckpt/external/own_sockets.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
+#include "userland/streams/unix/as_user.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/listener.h"
 
@@ -125,15 +129,41 @@ void announce_send(void)
 
 /* ---- on the home node ---- */
 
-/* A reboot has also removed the directories in /run. */
-static void make_parents(json_t *list, const char *path)
+static int check_writable(void *dir)
+{
+	return faccessat(AT_FDCWD, dir, W_OK | X_OK, AT_EACCESS) < 0 ? -errno : 0;
+}
+
+/* Could the socket's user create `path` on this node? The directory may have another owner elsewhere. */
+static bool may_create(const struct listener_spec *sock, const char *path)
+{
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+	char dir[OWN_SOCKETS_KEY];
+	struct stat st;
+
+	if (above < 0 || fstat(above, &st) < 0)
+		return false;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(last - path), path);
+	return !sock->uid || st.st_uid == sock->uid ||
+	       as_user(sock->uid, sock->gid, NULL, 0, check_writable, dir) == 0;
+}
+
+static bool is_directly_in_run(const char *path)
+{
+	return strncmp(path, "/run/", strlen("/run/")) == 0 && !strchr(path + strlen("/run/"), '/');
+}
+
+/* A reboot has also removed the directories in /run, which root creates for the users of services. */
+static void make_parents(json_t *list, const char *path, const struct listener_spec *sock)
 {
 	struct listener_spec dir;
 	char key[OWN_SOCKETS_KEY];
 
 	for (const char *end = runfiles_place(path); end && (end = strchr(end, '/')); end++) {
 		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
-		if (own_sockets_read(key, json_object_get(list, key), &dir) && !dir.name.type)
+		if (own_sockets_read(key, json_object_get(list, key), &dir) && !dir.name.type &&
+		    (is_directly_in_run(key) || may_create(sock, key)))
 			runfiles_make_dir(key, dir.mode, dir.uid, dir.gid);
 	}
 }
@@ -160,8 +190,9 @@ int announce_take(const struct carrier *c, const struct frame *f)
 	{
 		if (!own_sockets_read(key, value, &spec) || !spec.name.type)
 			continue;
-		make_parents(list, key);
-		listener_provide(c->app->name, &spec);
+		make_parents(list, key, &spec);
+		if (!*spec.name.text || may_create(&spec, key))
+			listener_provide(c->app->name, &spec);
 	}
 	json_decref(list);
 	return 0;

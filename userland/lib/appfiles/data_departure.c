@@ -7,6 +7,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -14,6 +16,8 @@
 #include <sys/statvfs.h>
 
 #include "userland/lib/util/cleanup.h"
+
+#define OPEN_DIRS 16
 
 struct record {
 	char path[sizeof(DATA_DEPARTURE_DIR) + 32];
@@ -73,29 +77,59 @@ int data_departure_record(const char *dir, const char *node)
 void data_departure_forget(const char *dir)
 {
 	const struct record r = record_of(dir);
+	_close_ int records =
+		unlink(r.path) == 0 ? open(DATA_DEPARTURE_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 
-	unlink(r.path);
+	if (records >= 0) /* a record that a power cut brings back would refuse the current copy */
+		fsync(records);
+}
+
+static bool describe(const char *real, struct data_departure *d)
+{
+	const struct record r = record_of_resolved(real);
+	char node[64] = "";
+
+	if (readlink(r.path, node, sizeof(node) - 1) <= 0)
+		return false;
+	snprintf(d->reason, sizeof(d->reason),
+		 "this copy may be out of date, because this node could not finish a migration of "
+		 "the directory to %s",
+		 node);
+	snprintf(d->remedy, sizeof(d->remedy),
+		 "start the application on %s; if the directory did not arrive there, accept this "
+		 "copy with `rm %s`",
+		 node, r.path);
+	return true;
+}
+
+static _Thread_local struct data_departure *found; /* nftw() passes no argument */
+
+static int visit(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+	return type == FTW_D && describe(path, found);
+}
+
+/* A record does not name its directory, so the tree is searched. There is rarely any record. */
+static bool pending_below(const char *real, struct data_departure *d)
+{
+	glob_t records;
+
+	if (glob(DATA_DEPARTURE_DIR "/departed-*", GLOB_NOSORT, NULL, &records) != 0)
+		return false;
+	globfree(&records);
+	found = d;
+	return nftw(real, visit, OPEN_DIRS, FTW_PHYS) == 1;
 }
 
 bool data_departure_pending(const char *dir, struct data_departure *d)
 {
-	char real[PATH_MAX], node[64] = "";
+	char real[PATH_MAX];
 
 	resolve(dir, real);
-	for (char *slash; (slash = strrchr(real, '/')); *slash = '\0') {
-		const struct record r = record_of_resolved(real);
-
-		if (readlink(r.path, node, sizeof(node) - 1) <= 0)
-			continue;
-		snprintf(d->reason, sizeof(d->reason),
-			 "this copy may be out of date, because this node could not finish a migration of "
-			 "the directory to %s",
-			 node);
-		snprintf(d->remedy, sizeof(d->remedy),
-			 "start the application on %s; if the directory did not arrive there, accept this "
-			 "copy with `rm %s`",
-			 node, r.path);
+	if (pending_below(real, d))
 		return true;
-	}
+	for (char *slash; (slash = strrchr(real, '/')); *slash = '\0')
+		if (describe(real, d))
+			return true;
 	return false;
 }

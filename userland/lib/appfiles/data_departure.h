@@ -22,7 +22,7 @@ void data_departure_forget(const char *dir);
 struct data_departure {
 	char reason[192], remedy[256];
 };
-/* Returns true if `dir` or a directory above it has a record, and describes the record in `d`. */
+/* Returns true if `dir` or a directory above or below it has a record, and describes the record in `d`. */
 bool data_departure_pending(const char *dir, struct data_departure *d);
 
 #endif

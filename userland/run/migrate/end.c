@@ -106,6 +106,8 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	}
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
+	if (run.state == RUN_FROZEN && !migrate_is_written(migration.phase))
+		departure_cancel(); /* no target can have the images, so this is the only copy */
 	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
 				: NULL); /* NULL: the application does not run on another node */
 	if (away)

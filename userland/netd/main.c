@@ -477,6 +477,7 @@ static int run(struct netd *n)
 	main_state.term.data = main_state.intr.data = main_state.ready_wait.data = n;
 	if (make_dirs() < 0 || start_parts(n) < 0)
 		return 1;
+	fence_booted(n);
 	uv_signal_start(&main_state.term, on_signal, SIGTERM);
 	uv_signal_start(&main_state.intr, on_signal, SIGINT);
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,

@@ -76,6 +76,10 @@ replaced n2 n1 "on n2 kill -STOP $supervisor; cluster cut n2" \
 	"cluster heal n2; all_up n2; wait_for 'the kill' 20 on n2 grep -q 'populated 0' /sys/fs/cgroup/ssi.slice/cgroup.events
 	on n2 kill -CONT $supervisor"
 
+step "a node whose identity was deleted does not thaw the old instance when it joins again"
+replaced n1 n2 'cluster netd n1 stop; on n1 rm -r /var/lib/netssi/{raft,identity}' \
+	'cluster netd n1 start; on n2 netctl token | on n1 netctl join 10.77.0.2 --token-file -'
+
 step "a second signal kills a fenced application"
 on n3 sh -c 'exec ssi-run --name stubborn sh -c "trap : TERM; echo ready; while :; do sleep 1; done"' \
 	</dev/null >"$TMP/out" 2>&1 &

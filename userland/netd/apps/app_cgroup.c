@@ -92,6 +92,14 @@ bool app_cgroup_contains(const char *name, pid_t pid)
 	return false;
 }
 
+bool app_cgroup_any(void)
+{
+	char slice[PATH_MAX];
+
+	snprintf(slice, sizeof(slice), "%.3000s/" NETD_CGROUP, cgroup_root() ?: "");
+	return cgroup_shows(slice, "cgroup.events", "populated 1");
+}
+
 static void each_scope(void (*fn)(const char *dir))
 {
 	char pattern[PATH_MAX];

@@ -18,6 +18,8 @@ void app_cgroup_drop(struct netd *n, const char *name);
 /* Kill all processes of the application without involving its supervisor. */
 void app_cgroup_kill(const char *name);
 bool app_cgroup_contains(const char *name, pid_t pid);
+/* True if any application has a process on this node. */
+bool app_cgroup_any(void);
 /* Freeze the scope of every application. `netctl freeze` uses a child cgroup and is not affected. */
 void app_cgroup_freeze_all(void);
 /* Kill the processes in all scopes that app_cgroup_freeze_all() has frozen. */

@@ -21,9 +21,10 @@
 
 #define MS_NS	    1000000LL
 #define CHECK_MS    1000
-#define LEAD_SHARE  20 /* the deadline precedes the expiry by this fraction of a lease */
-#define SPAWNS_FINE 3  /* further attempts to start ssi-fence are reported */
-#define PASSED_NS   1  /* a deadline in the past */
+#define LEAD_SHARE  20	  /* the deadline precedes the expiry by this fraction of a lease */
+#define SPAWNS_FINE 3	  /* further attempts to start ssi-fence are reported */
+#define UPGRADE_MS  10000 /* what remains of the 15 s lease that a netd without fencing took for its restart */
+#define PASSED_NS   1	  /* a deadline in the past */
 
 static struct {
 	struct fence_file file;
@@ -32,6 +33,7 @@ static struct {
 	uint64_t kill_at_ms;   /* uv_now() from which the supervisors are no longer awaited */
 	uint64_t spawned_ms;   /* uv_now() of the last start of ssi-fence */
 	unsigned int attempts; /* starts since ssi-fence was last seen running */
+	bool is_first;	       /* no netd with fencing has run since the boot */
 } fence;
 
 /* ---- ssi-fence ---- */
@@ -211,8 +213,10 @@ void fence_problems(struct netd *n, json_t *list)
 
 int fence_start(struct netd *n)
 {
-	int err = fence_file_open(&fence.file, FENCE_NETD);
+	int err;
 
+	fence.is_first = access(FENCE_RECORD, F_OK) < 0;
+	err = fence_file_open(&fence.file, FENCE_NETD);
 	if (err == -EAGAIN) {
 		log_err("another netd is already running; stop it first: `systemctl stop netd`");
 		return -EADDRINUSE;
@@ -223,6 +227,20 @@ int fence_start(struct netd *n)
 	fence.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&fence.check);
 	return 0;
+}
+
+void fence_booted(struct netd *n)
+{
+	struct fence_record *r = fence.file.record;
+
+	if (member_status(n->member) == MEMBER_IDLE) {
+		if (r->incarnation) /* the node's identity was deleted, and a join would reuse the incarnation */
+			fence_terminate_all(n);
+		fence_lift();
+	} else if (fence.is_first && app_cgroup_any()) {
+		fence_set_deadline(r, monotonic_ns() + UPGRADE_MS * MS_NS);
+		ensure_guard(n);
+	}
 }
 
 void fence_stop(void)

@@ -14,6 +14,8 @@ struct netd;
 
 /* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
 int fence_start(struct netd *n);
+/* Call once it is known whether this node belongs to a cluster. */
+void fence_booted(struct netd *n);
 void fence_stop(void);
 
 /* The lease now expires at `expiry_ns` (CLOCK_MONOTONIC), or was given up if that is 0. */

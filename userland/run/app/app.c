@@ -202,7 +202,7 @@ int app_prepare(void)
 	int err;
 
 	if (run.space.init > 0)
-		return 0;
+		return space_set_up(&run.space);
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
 	err = app_image_claim() ?: notice_open();

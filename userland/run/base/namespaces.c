@@ -328,7 +328,7 @@ static pid_t run_in(struct space *s, space_fn *above, space_fn *fn, const char *
 	r.fn = fn;
 	r.above = above;
 	memcpy(r.blob, blob ? blob : "", len);
-	pid = transact(s, &r, offsetof(struct request, blob) + len, fds, n);
+	pid = space_set_up(s) ?: transact(s, &r, offsetof(struct request, blob) + len, fds, n);
 	if (pid > 0 && flags & SPACE_APART)
 		replace_worker(s, 0, pid, flags);
 	return pid;
@@ -367,10 +367,13 @@ void space_kill_workers(struct space *s, int sig)
 			space_kill(s, -s->workers[i], sig);
 }
 
-static int set_up(struct space *s)
+int space_set_up(struct space *s)
 {
 	static struct request r;
 
+	if (s->is_set_up)
+		return 0;
+	s->is_set_up = true;
 	r.op = REQUEST_SET_UP;
 	return transact(s, &r, offsetof(struct request, blob) + 1, NULL, 0);
 }
@@ -421,8 +424,9 @@ int space_open(struct space *s, const char *name, bool own_shm)
 		return err;
 	}
 	err = cgroup_scope(name, s->init, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
-	if (err == 0)
-		err = set_up(s);
+	s->is_set_up = false;
+	if (err == 0 && !cgroup_is_fenced(s->cgroup))
+		err = space_set_up(s);
 	if (err < 0) {
 		log_err("cannot set up the application's namespaces and cgroup: %s", strerror(-err));
 		space_close(s);

@@ -37,6 +37,7 @@ struct space {
 	pid_t first; /* namespace PID of the first process; if it is nested, 0 until space_set_first() */
 	pid_t init;  /* host PID of PID 1; 0 if closed */
 	int ctl;
+	bool is_set_up;
 	struct watch events;
 	char cgroup[128]; /* relative to the cgroup2 mount */
 	uint64_t cgroup_id;
@@ -62,6 +63,11 @@ struct space {
 
 /* Returns 0, or -errno after printing an error. */
 int space_open(struct space *s, const char *name, bool own_shm);
+/*
+ * Completes space_open(), which does not wait for a fenced PID 1, so that netd can refuse the start. Returns 0
+ * or -errno.
+ */
+int space_set_up(struct space *s);
 pid_t space_run(struct space *s, space_fn *fn, const char *blob, const int *fds, int n, int flags);
 /*
  * Like space_run() with SPACE_APART, but runs `fn` as a child of a new first process and in its session.

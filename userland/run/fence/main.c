@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <limits.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -118,10 +119,8 @@ static void guard(struct fence_record *r)
 		uint32_t seen = r->changes;
 		int64_t deadline_ns = r->deadline_ns;
 
-		if (deadline_ns == FENCE_NO_DEADLINE) {
-			set_freezer(FREEZER_THAWED);
-			return;
-		}
+		if (deadline_ns == FENCE_NO_DEADLINE)
+			break;
 		fence_await_change(r, seen, enforce(r, deadline_ns));
 		if (netd_is_older(monotonic_ns())) {
 			log_warn("netd is an older release, which does not fence applications");
@@ -129,6 +128,7 @@ static void guard(struct fence_record *r)
 			r->deadline_ns = FENCE_NO_DEADLINE;
 		}
 	}
+	set_freezer(FREEZER_THAWED);
 }
 
 static void on_signal(int sig)
@@ -136,15 +136,24 @@ static void on_signal(int sig)
 	stopping = 1;
 }
 
+/* This has its own thread, because a busy systemd may take a minute. */
+static void *leave_netd(void *arg)
+{
+	if (cgroup_leave("fence") < 0)
+		log_warn("cannot leave netd's cgroup, so whatever stops that cgroup also stops the fencing");
+	return NULL;
+}
+
 static void protect_self(void)
 {
+	pthread_t thread;
 	const struct sched_param param = {.sched_priority = PRIORITY};
 	const struct sigaction stop = {.sa_handler = on_signal};
 
 	sigaction(SIGTERM, &stop, NULL);
 	signal(SIGPIPE, SIG_IGN);
-	if (cgroup_leave("fence") < 0)
-		log_warn("cannot leave netd's cgroup, so whatever stops that cgroup also stops the fencing");
+	if (pthread_create(&thread, NULL, leave_netd, NULL) != 0)
+		leave_netd(NULL);
 	if (sched_setscheduler(0, SCHED_RR, &param) < 0 ||
 	    mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) < 0)
 		log_warn("cannot get real-time priority and locked memory: %s; under load, applications may "

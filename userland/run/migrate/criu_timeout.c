@@ -14,6 +14,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define POLL_MS 250
@@ -47,6 +48,8 @@ static void check_progress(struct timer *t)
 	criu = ckpt_tracer(pids);
 	ticks = cpu_ticks(criu);
 	stuck.idle_ms = ticks == stuck.worked && (criu || stuck.gives_up) ? stuck.idle_ms + POLL_MS : 0;
+	if (stuck.idle_ms && cgroup_is_fenced(run.space.cgroup)) /* CRIU is frozen too */
+		stuck.idle_ms = 0;
 	stuck.worked = ticks;
 	loop_timer(t, POLL_MS);
 	if (stuck.idle_ms + WAKE_MS == stuck.limit_ms)

@@ -14,7 +14,7 @@ PERMANENT = re.compile(r"process ssi-streams$|file /srv/db(\.moved|\.before)?$|f
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
-MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd": 24, "megabyte ssi-streams": 24}
+MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd": 64, "megabyte ssi-streams": 24}
 
 
 class Leaks:

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # timeout: 7200
 # Random concurrent migrations, cancels, drains, checkpoints, netd restarts, key rotations and rejoins cause no client
 # error and leak nothing. See tests/chaos/README.md.
@@ -10,5 +11,6 @@ if [ "${SOAK-}" = 1 ]; then
 elif full; then
 	chaos 4 calm migrations=300 --expiry
 else
-	chaos 4 calm rounds=1 --skip 'container*'
+	# The container and the localhost TCP clients run only in the longer variants.
+	chaos 4 calm rounds=1 --skip 'container*,*-tcp-*'
 fi

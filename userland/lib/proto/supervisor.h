@@ -56,6 +56,7 @@
  *   share      the `share` request, and the related fields of round, thaw and seal
  *   still      the `still` request
  *   streams    it reports the application's state changes to ssi-streams (lib/proto/streams.h)
+ *   unix_peers it restores the peer credentials of UNIX sockets
  *
  * Messages
  * --------

@@ -58,6 +58,16 @@ ends_with 143 TERM sh -c 'echo ready; exec sleep 1d'
 ends_with 129 HUP sh -c 'echo ready; exec sleep 1d'
 ends_with 7 TERM waiter
 
+step "a program that waits for the signal gets it while a tracer is attached"
+: >"$TMP/out"
+on n1 sh -c 'ssi-run "$@"; exit $?' - --name app --image $IMAGES:tools waiter </dev/null >"$TMP/out" 2>&1 &
+supervisor=$!
+wait_for "the start" 20 grep -q '^ready' "$TMP/out"
+on n1 strace -o /dev/null -p "$(on n1 pgrep -x waiter)" 2>"$TMP/tracer" &
+wait_for "the tracer" 20 grep -q attached "$TMP/tracer"
+stop app TERM
+assert_fails 7 wait $supervisor
+
 step "output, orphans and the program's files in /dev and /etc survive migrations and a checkpoint"
 start tools sh -c 'trap "/usr/bin/setpriv --reuid 5 --regid 5 --clear-groups sh -c \"echo other user on \\\$(hostname) >/dev/stdout\"" USR1
 	sleep 1d & exec 7</proc/$!/stat; kill -KILL $!; wait

@@ -373,7 +373,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_PART:
 	case STREAMS_MEET:
 		expect_outcome(rq->app, from);
-		return splitting_begin(rq->app, (enum streams_op)rq->op, fds[0]);
+		return splitting_begin(rq->app, (enum streams_op)rq->op, fds[0], rq->inode);
 	case STREAMS_PACKETS:
 		return link_take(rq->node, take_fd(fds[0]));
 	case STREAMS_GUEST:
@@ -384,6 +384,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_ARRIVES:
 		return handle_arrives(rq, from, fds[0]);
 	case STREAMS_SERVES:
+		away_app_reports_sockets(rq->app);
 		return announce_set(rq->app, fds[0]);
 	case STREAMS_STANDS_IN:
 		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);

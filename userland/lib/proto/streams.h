@@ -63,7 +63,10 @@ enum streams_op {
 	 * the migration is reported. Errors include -E2BIG and -EINVAL; on any error nothing has changed.
 	 */
 	STREAMS_PART, /* source, frozen but not yet dumped; fills in each "node" in the file */
-	/* target, before the restore; -EADDRINUSE: a local connection has the same addresses */
+	/*
+	 * Target, before the restore; -EADDRINUSE: a local connection has the same addresses. `inode` is 1 if
+	 * the supervisor sets LOOPBACK_MARK_RESENT on the unaccepted connections that it recreates.
+	 */
 	STREAMS_MEET,
 	STREAMS_PACKETS, /* fd: a packet stream to ssi-streams on `node` */
 	/*

@@ -26,6 +26,7 @@ struct guest {
 	char app[STREAMS_APP_MAX];
 	uint32_t home;
 	bool uses_node; /* the mode auto applies to it */
+	bool reports;	/* its supervisor has sent STREAMS_SERVES */
 	uint64_t cgroup;
 	struct watch supervisor; /* idle connection, watched only for hangup */
 	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
@@ -159,12 +160,21 @@ int away_app_send_names(const char *app, int file)
 	return g ? tell_supervisor(g, '\0', file) : 0;
 }
 
+void away_app_reports_sockets(const char *app)
+{
+	struct guest *g = find(app);
+
+	if (g)
+		g->reports = true;
+}
+
 void away_apps_ask_serves(void)
 {
 	const struct guest *g;
 
 	LIST_FOREACH(g, &guests, entry)
-		tell_supervisor(g, STREAMS_ASK_SERVES, -1);
+		if (g->reports)
+			tell_supervisor(g, STREAMS_ASK_SERVES, -1);
 }
 
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home))

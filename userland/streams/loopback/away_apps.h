@@ -32,7 +32,9 @@ const char *away_app_home_of(const char *app);
  * If `file` is -1, the supervisor applies its current list again. Return 0 or -errno.
  */
 int away_app_send_names(const char *app, int file);
-/* Ask each supervisor for STREAMS_SERVES. */
+/* Record that the application's supervisor has sent STREAMS_SERVES. */
+void away_app_reports_sockets(const char *app);
+/* Ask these supervisors for STREAMS_SERVES again. One of release 0.2 would mistake the request for a list. */
 void away_apps_ask_serves(void);
 /* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));

@@ -270,14 +270,25 @@ static int begin_on_source(const char *app, json_t *list, int file)
 	return register_entries(app, list, listed, NULL) ?: pending_save(list) ?: split_list_write(file, list);
 }
 
-static int begin_on_target(const char *app, json_t *list)
+/* A deferred port would lose the unaccepted connections that a supervisor recreates without a mark. */
+static void omit_listeners(json_t *list)
 {
-	_free_ int *sockets = sockets_here(list);
+	for (size_t i = json_array_size(list); i--;)
+		if (json_object_get(json_array_get(list, i), "listener"))
+			json_array_remove(list, i);
+}
 
+static int begin_on_target(const char *app, json_t *list, bool marks)
+{
+	_free_ int *sockets = NULL;
+
+	if (!marks)
+		omit_listeners(list);
+	sockets = sockets_here(list);
 	return sockets ? register_entries(app, list, 0, sockets) : -ENOMEM;
 }
 
-int splitting_begin(const char *app, enum streams_op op, int file)
+int splitting_begin(const char *app, enum streams_op op, int file, bool marks)
 {
 	int err;
 	json_t *list = split_list_read(file, &err), *entry;
@@ -290,7 +301,8 @@ int splitting_begin(const char *app, enum streams_op op, int file)
 	json_array_foreach(list, i, entry) err = err ?: is_connection(entry) ? split_list_pair(entry, &p) : 0;
 	err = err ?: packets_begin();
 	if (!err)
-		err = op == STREAMS_PART ? begin_on_source(app, list, file) : begin_on_target(app, list);
+		err = op == STREAMS_PART ? begin_on_source(app, list, file)
+					 : begin_on_target(app, list, marks);
 	if (err < 0)
 		splitting_over(app, op == STREAMS_PART ? STREAMS_STAYS : STREAMS_UNDONE, NULL);
 	json_decref(list);

@@ -12,9 +12,9 @@
 
 /*
  * Register the connections listed in file. op is STREAMS_PART on the source node and STREAMS_MEET on the
- * target node. Return 0, or -errno with no state changed.
+ * target node, where `marks` is the `inode` of the request. Return 0, or -errno with no state changed.
  */
-int splitting_begin(const char *app, enum streams_op op, int file);
+int splitting_begin(const char *app, enum streams_op op, int file, bool marks);
 /*
  * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
  * for _WENT, or NULL if unknown.

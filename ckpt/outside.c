@@ -41,6 +41,12 @@ static json_t *late_peers;	   /* refusals for connections made since the check; 
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
 static int fast_sockets;
 
+/* The losses of the current dump, which a rollback avoids. */
+static struct dump_losses {
+	int listeners; /* 0 or -errno */
+	bool senders;
+} dump_losses;
+
 static void forget_peers(void)
 {
 	json_decref(late_peers);
@@ -160,17 +166,14 @@ static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *al
 static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open *all,
 			    const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
-	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0, lost;
+	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0;
 
 	err = err ?: socket_state_save(all, o->dir, o->streams, error);
 	err = err ?: loopback_detached(error) ?: keep_pipes(o, all, stdio, error);
-	if (!err && (lost = listeners_keep(all, o->streams, o->home, o->dir)) < 0)
-		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
-			"runs elsewhere",
-			lost, "migrate the application back if they need to");
-	if (!err && socket_state_loses_senders())
-		o->lost("some unread datagrams of a UNIX socket have lost their sender's address", 0,
-			"the senders must repeat requests that get no reply");
+	if (!err) {
+		dump_losses.listeners = listeners_keep(all, o->streams, o->home, o->dir);
+		dump_losses.senders = socket_state_loses_senders();
+	}
 	return err ?: save_sockets(o, all, error);
 }
 
@@ -200,6 +203,18 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	if (err < 0)
 		ckpt_dump_undo(o, pids);
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
+}
+
+void ckpt_dump_report_losses(const struct ckpt_outside *o)
+{
+	if (dump_losses.listeners < 0)
+		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
+			"runs elsewhere",
+			dump_losses.listeners, "migrate the application back if they need to");
+	if (dump_losses.senders)
+		o->lost("some unread datagrams of a UNIX socket have lost their sender's address", 0,
+			"the senders must repeat requests that get no reply");
+	dump_losses = (struct dump_losses){0};
 }
 
 void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids)
@@ -236,6 +251,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 	if (fast == FAST_SILENCED)
 		fastpath_unsilence(pids, o->dir);
 	fast = FAST_UNUSED;
+	dump_losses = (struct dump_losses){0};
 	ckpt_queues_drop(true);
 	unblock_loopback(o, pids);
 	if (socket_state_undo(pids, o->dir) < 0)

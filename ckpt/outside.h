@@ -70,6 +70,8 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
  * its end, after which the application survives the death of these processes.
  */
 void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids);
+/* Reports the losses of ckpt_dump_finish(), once the application has left or its checkpoint is written. */
+void ckpt_dump_report_losses(const struct ckpt_outside *o);
 /* Returns how many of the connections that ckpt_dump_finish() counted take the fast path. */
 int ckpt_dump_fast_sockets(void);
 /*

@@ -78,6 +78,9 @@ static void destroy_local_copy(const char *went)
 	migrate_lazy_stop();
 	migrate_perf_close();
 	if (went) {
+		const struct ckpt_outside o = migrate_outside();
+
+		ckpt_dump_report_losses(&o);
 		listeners_leave(migration.dir);
 		ckpt_runfiles_leave(migration.dir);
 	}

@@ -162,6 +162,8 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 		ckpt_dump_undo(&o, pids);
 		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
+	if (n >= 0 && migration.terms.checkpoint)
+		ckpt_dump_report_losses(&o);
 	if (n == -ENOSPC)
 		*remedy = "free some memory: the images are stored in /run";
 	return n;

@@ -46,16 +46,15 @@ int note_exit(struct bpf_raw_tracepoint_args *ctx)
 	struct task_struct *task = (void *)ctx->args[0];
 	struct pid *pid = BPF_CORE_READ(task, group_leader, thread_pid);
 	unsigned int level = BPF_CORE_READ(pid, level);
-	struct upid *own = upid_at(pid, level);
 
 	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
-		struct upid *seen = upid_at(pid, i);
+		struct upid *seen = upid_at(pid, i), *below = upid_at(pid, i < level ? i + 1 : i);
 		__u64 nr;
 
 		if (BPF_CORE_READ(seen, ns, ns.inum) != reader)
 			continue;
 		nr = (__u32)BPF_CORE_READ(seen, nr);
-		slots[nr % EXITED_SLOTS] = nr << 32 | BPF_CORE_READ(own, ns, ns.inum);
+		slots[nr % EXITED_SLOTS] = nr << 32 | BPF_CORE_READ(below, ns, ns.inum);
 		break;
 	}
 	return 0;

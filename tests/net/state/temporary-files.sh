@@ -100,6 +100,13 @@ assert_eq "$(on n1 cat /tmp/reused/file /var/tmp/reused/file | xargs)" "other ot
 on n2 test ! -e /tmp/reused -a ! -e /var/tmp/reused
 on n1 netctl signal stale KILL
 
+step "the files of a process in a child PID namespace follow the application"
+on n1 ssi-run --detach --calls all --name nested python3 /share/shell
+job 'unshare --pid --fork sh -c "echo exited >/tmp/nested"'
+on n1 netctl migrate nested n2
+assert_eq "$(on n2 cat /tmp/nested)" exited
+on n1 netctl signal nested KILL
+
 step "an unprivileged application does not acquire another user's file by a rename or a hard link"
 on n1 sh -ec 'mkdir -m 777 /tmp/public; cd /tmp/public; mkdir -m 700 theirs; echo secret >theirs/file
 	echo shared >writable; chmod 666 writable'

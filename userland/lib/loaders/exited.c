@@ -2,8 +2,11 @@
 #include "exited.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/nsfs.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,16 +14,26 @@
 
 #include "bpf/migrate/exited.h"
 #include "exited.skel.h"
+#include "userland/lib/util/cleanup.h"
 
 static struct exited *probe;
 
+/* NS_GET_PARENT fails for the caller's own namespace, which ends the walk. */
 static ino_t namespace_of_living(pid_t pid)
 {
+	ino_t outermost = 0, below = 0;
 	char path[64];
 	struct stat st;
 
 	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
-	return stat(path, &st) < 0 ? 0 : st.st_ino;
+	for (int ns = open(path, O_RDONLY | O_CLOEXEC); ns >= 0;) {
+		_close_ int inner = ns;
+
+		below = outermost;
+		outermost = fstat(inner, &st) < 0 ? 0 : st.st_ino;
+		ns = ioctl(inner, NS_GET_PARENT);
+	}
+	return below ?: outermost;
 }
 
 int exited_start(void)

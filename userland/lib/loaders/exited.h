@@ -10,7 +10,10 @@
 
 /* Starts to record exits. Returns 0 or -errno. */
 int exited_start(void);
-/* Returns the inode number of the namespace, or 0 if it is unknown. */
+/*
+ * Returns the inode number of the namespace, or 0 if it is unknown. A deeper namespace counts as its ancestor
+ * directly below the caller's namespace.
+ */
 ino_t exited_namespace_of(pid_t pid);
 
 #endif

@@ -8,7 +8,7 @@
  *
  *   one byte, with TMPWATCH_FDS fds   first: the group, to which the client adds its marks, and an eventfd
  *                                     that is readable while events are on their way to the clients
- *   one fanotify event                a process in the client's PID namespace has caused the event;
+ *   one fanotify event                a process in or below the client's PID namespace has caused it;
  *                                     FAN_Q_OVERFLOW goes to every client
  *   one byte                          the answer to a byte from the client, after all earlier events
  *

@@ -303,9 +303,9 @@ class Order : public ::testing::Test {
 
 TEST_F(Order, DumpSteps)
 {
-	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "frozen",
-		"the IPC namespace is empty", "files", "who was called", "block loopback", CRIU_WRITTEN,
-		"directories", "their names", "shared memory", "word: held"},
+	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "block loopback", "frozen",
+		"the IPC namespace is empty", "files", "who was called", CRIU_WRITTEN, "directories",
+		"their names", "shared memory", "word: held"},
 	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
 }
 

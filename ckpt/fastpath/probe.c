@@ -7,11 +7,13 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <net/if.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
@@ -27,6 +29,7 @@
 #include "ckpt/fastpath/image.h"
 #include "ckpt/fastpath/repair.h"
 #include "ckpt/processes.h"
+#include "userland/lib/proto/fastpath_probe.h"
 
 #define IMAGES	       "/run/netssi" /* replaced by a private tmpfs */
 #define CLIENT_ADDRESS "192.0.2.1"   /* the fast path does not take loopback addresses */
@@ -34,6 +37,7 @@
 #define SERVER_PID     1000 /* clear of the PIDs that CRIU takes */
 #define CONNECTIONS    3    /* the last one has the highest fd, which is left to CRIU */
 #define TIMEOUT_MS     20000
+#define UNSHARED_ENV   "SSI_PROBE_UNSHARED" /* the PID that has entered its own mount namespace */
 
 struct probe {
 	struct ckpt_job job;
@@ -58,7 +62,7 @@ static int set_up_namespaces(void)
 	struct ifreq up = {.ifr_name = "lo", .ifr_flags = IFF_UP}, alias = {.ifr_name = "lo:1"};
 	_close_ int fd = -1;
 
-	if (unshare(CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC) < 0 ||
+	if (unshare(CLONE_NEWNET | CLONE_NEWIPC) < 0 ||
 	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
 	    mount("proc", "/proc", "proc", 0, NULL) < 0)
 		return -errno;
@@ -189,6 +193,22 @@ static int run_probe(struct probe *p)
 		       ?: exchange_bytes(p, "the test server does not reply after its restore");
 }
 
+/*
+ * CRIU cannot dump a mapping whose mount belongs to another namespace, so this program is executed again in
+ * the new one. Returns 0 in that second run, or -1 with errno set.
+ */
+static int enter_mount_namespace(const char *criu)
+{
+	char self[PATH_MAX], pid[16];
+
+	snprintf(pid, sizeof(pid), "%d", getpid());
+	if (strcmp(getenv(UNSHARED_ENV) ?: "", pid) == 0)
+		return 0;
+	if (!realpath("/proc/self/exe", self) || setenv(UNSHARED_ENV, pid, 1) < 0 || unshare(CLONE_NEWNS) < 0)
+		return -1;
+	return execl(self, self, FASTPATH_PROBE_OPTION, criu, NULL);
+}
+
 int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_MAX])
 {
 	struct probe *p = mmap(NULL, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -198,7 +218,7 @@ int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_
 
 	if (p != MAP_FAILED)
 		p->job = (struct ckpt_job){.criu = criu, .preload = preload, .dir = IMAGES};
-	pid = p == MAP_FAILED || unshare(CLONE_NEWPID) < 0 ? -1 : fork();
+	pid = p == MAP_FAILED || enter_mount_namespace(criu) < 0 || unshare(CLONE_NEWPID) < 0 ? -1 : fork();
 	if (pid < 0) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot start the test: %s", strerror(errno));
 		return -EAGAIN;

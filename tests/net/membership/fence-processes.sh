@@ -40,6 +40,7 @@ replaced()
 
 writer n1
 replaced n1 n2 'cluster cut n1' 'cluster heal n1'
+on n1 tail -n 1 /run/netssi/log/writer.log | has 'terminated by netd: this node was declared dead'
 replaced n2 n1 'cluster netd n2 kill' 'cluster netd n2 start'
 
 step "a loss of the quorum loses no state, and a start meanwhile is refused instead of hanging"

@@ -199,11 +199,12 @@
  * Requests: after a migration
  * ---------------------------
  *
- * discard  node?
+ * discard  node?, why?
  *     Kills the local copy without letting it send a packet, and removes the images. It is sent to
  *     the source after the switchover, or to the target after an abort. `node` is the node that now
  *     runs the application; the --data directories become symlinks that name it. A foreground
- *     supervisor stays, in the state moved. Any other supervisor exits after the reply.
+ *     supervisor stays, in the state moved. Any other supervisor exits after the reply. `why` is
+ *     shown to the user of an application that was running.
  *
  * stdio  + optional fd
  *     Relays fds 0-2 over this stream from now on. Without an fd, output goes to the log.

@@ -148,8 +148,10 @@ static void discard(struct netd *n, const char *name)
 	log_err("terminating application %s: this node was cut off or left the cluster, and another "
 		"node may have taken it over",
 		name);
-	supervisor_call(k, json_pack("{ss ss*}", "op", "discard", "node", new_owner_name(n, name)), -1,
-			SUPERVISOR_MS, supervisor_ignore, NULL);
+	supervisor_call(k,
+			json_pack("{ss ss* ss}", "op", "discard", "node", new_owner_name(n, name), "why",
+				  "this node was declared dead or has left the cluster"),
+			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
 }
 
 /*
@@ -207,7 +209,8 @@ void fence_problems(struct netd *n, json_t *list)
 	else if (err && *n->conf.watchdog)
 		add_problem(list,
 			    json_sprintf("cannot use the watchdog %s: %s", n->conf.watchdog, strerror(-err)),
-			    "load its driver (`modprobe softdog` if the machine has none), and stop other "
+			    "correct the path in netd.conf, load the driver (`modprobe softdog` if the "
+			    "machine has none), or stop other "
 			    "users such as systemd's RuntimeWatchdogSec");
 }
 

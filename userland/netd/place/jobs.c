@@ -155,7 +155,7 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 	unsigned int limit = member_setting_uint(n->member, "queue_max");
 
 	if (admission_queued() + arriving >= limit)
-		ctl_fail(r, CTL_FAILED, "wait until jobs have started, or raise the setting queue_max",
+		ctl_fail(r, CTL_FAILED, "wait until jobs have started, or run `netctl set queue_max N`",
 			 "the job queue is full: its limit is %u jobs", limit);
 	else if (admission_queued_here() + arriving >= own_limit())
 		ctl_fail(r, CTL_FAILED,

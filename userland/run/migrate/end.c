@@ -93,6 +93,8 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 {
 	bool stays = !run.opts.supervisor && !run.opts.detach;
 	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
+	bool was_here = run.state == RUN_RUNNING || run.state == RUN_PAUSED;
+	const char *why = json_string_value(json_object_get(args, "why"));
 
 	(void)fd;
 	migrate_answer_error("", "the operation was aborted");
@@ -122,7 +124,9 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	if (!stays || (!away && run.state != RUN_MOVED)) {
 		run.state = RUN_EXITED;
 		supervisor_ok(rq, NULL);
-		if (!run.user_away && !run.opts.detach)
+		if (why && was_here)
+			run_say("%s was terminated by netd: %s", run.opts.name, why);
+		else if (!run.user_away && !run.opts.detach)
 			run_say("%s was terminated by netd", run.opts.name);
 		run_report(); /* it was started on another node; see remote_start.c */
 		run_end(stays ? RUN_EXIT : 0);

@@ -260,7 +260,7 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
 	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error);
 	err = err ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
-	err = err ?: peer_plan_prepare(j->dir, j->error);
+	err = err ?: peer_plan_prepare(j->dir, criu.pid, j->error);
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp, j->error);
 	if (!err)
 		criu_raise_priority(&criu);

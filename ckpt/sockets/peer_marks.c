@@ -14,6 +14,7 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/sockets/peer_plan.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -297,7 +298,35 @@ static int act_for_absent(const struct peer_plan *plan, int actor)
 
 /* ---- all steps ---- */
 
-static int prepare(struct planning *p, const char *images)
+/* A CRIU that is still starting may yet load the library, so only a waiting one counts. */
+static bool lacks_hooks(pid_t criu)
+{
+	_procfs_ struct procfs maps = {0};
+
+	if (procfs_stat(criu).state != 'S')
+		return false;
+	maps = procfs_open(criu, "maps");
+	while (procfs_next_line(&maps))
+		if (strstr(maps.line, "/ssi-adopt.so"))
+			return false;
+	return true;
+}
+
+static bool all_are_root(const struct planning *p)
+{
+	const struct peer_plan plan = plan_of(p);
+
+	for (const struct sock *s = p->sock; s < p->sock + p->n; s++) {
+		const struct peer_actor actor = {.identity = s->identity};
+
+		if (s->identity != PEER_IDENTITY_NOBODY &&
+		    (peer_plan_identity(&plan, &actor)->uid || peer_plan_identity(&plan, &actor)->gid))
+			return false;
+	}
+	return true;
+}
+
+static int prepare(struct planning *p, const char *images, pid_t criu)
 {
 	struct peer_plan plan;
 	size_t size = 0;
@@ -307,7 +336,8 @@ static int prepare(struct planning *p, const char *images)
 	if (err == -ENOENT || (!err && !size))
 		return 0;
 	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
-	if (err || !p->jobs)
+	/* Without the hooks, CRIU rejects the marks. Its own sockets would show every peer as root. */
+	if (err || !p->jobs || (all_are_root(p) && lacks_hooks(criu)))
 		return err;
 	plan = plan_of(p);
 	err = act_for_absent(&plan, 0) ?: act_for_absent(&plan, 1);
@@ -316,11 +346,11 @@ static int prepare(struct planning *p, const char *images)
 }
 
 /* The mailboxes stay open until the worker exits. */
-int peer_plan_prepare(const char *images, char error[CKPT_ERROR_MAX])
+int peer_plan_prepare(const char *images, pid_t criu, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(planning_free) struct planning p = {
 		.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-	int err = p.dir < 0 ? -errno : prepare(&p, images);
+	int err = p.dir < 0 ? -errno : prepare(&p, images, criu);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the peer credentials of the UNIX sockets: %s",

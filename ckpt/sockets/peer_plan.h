@@ -58,7 +58,7 @@ struct peer_plan {
 };
 
 /* peer_marks.c. The worker calls this after all other changes to the images. */
-int peer_plan_prepare(const char *images, char error[CKPT_ERROR_MAX]);
+int peer_plan_prepare(const char *images, pid_t criu, char error[CKPT_ERROR_MAX]);
 
 /* ---- peer_plan.c, which also runs inside CRIU ---- */
 

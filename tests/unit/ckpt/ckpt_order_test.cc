@@ -173,7 +173,7 @@ int socket_state_patch(const char *)
 {
 	return 0;
 }
-int peer_plan_prepare(const char *, char[CKPT_ERROR_MAX])
+int peer_plan_prepare(const char *, pid_t, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }

@@ -88,11 +88,34 @@ void place_forget(struct place *p)
 	count--;
 }
 
+/*
+ * An entry without an application may describe a closed socket, or one that belongs to another home. Its
+ * reservation must not keep an arriving socket from being restored.
+ */
+static bool yields_port(const struct place *p)
+{
+	const struct place *other = *p->is.app ? NULL : *bucket_of(&p->at);
+
+	while (other && (other->at.port != p->at.port || other->is.place != END_COMES))
+		other = other->next;
+	return other;
+}
+
 /* In the mode auto, another server may take over the port on the home node, so only clients reserve theirs. */
 bool place_reserves(const struct place *p)
 {
-	return p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0 &&
+	return p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0 && !yields_port(p) &&
 	       (requests_mode != STREAMS_AUTO || reserve_is_ephemeral(ntohs(p->at.port)));
+}
+
+static void release_yielded(const struct loopback_end *at)
+{
+	for (struct place *p = *bucket_of(at); p; p = p->next) {
+		if (!p->reserved || !yields_port(p))
+			continue;
+		reserve_end(&p->reserved);
+		update_redirect(&p->at);
+	}
 }
 
 bool place_settle(struct place *p)
@@ -105,6 +128,8 @@ bool place_settle(struct place *p)
 	}
 	if (!left)
 		reserve_end(&p->reserved);
+	if (p->is.place == END_COMES)
+		release_yielded(&p->at);
 	update_redirect(&p->at);
 	return true;
 }

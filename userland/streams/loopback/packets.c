@@ -90,13 +90,17 @@ static bool is_syn(const struct packet *p)
 	return (p->flags & (TH_SYN | TH_ACK)) == TH_SYN;
 }
 
-/* Learn the sender's node from a packet's origin, whichever node forwarded it. */
+/*
+ * Learn the sender's node from a packet's origin, whichever node forwarded it. A sender that was presumed
+ * gone had migrated before its last known node failed, and must receive the reply, even if that is a reset.
+ */
 static void learn_sender(struct parted *c, struct end *sender, const char *node)
 {
 	c->silent = 0;
-	if (sender->place != END_ELSEWHERE || strcmp(node, requests_node) == 0 ||
-	    strcmp(node, sender->node) == 0)
+	if ((sender->place != END_ELSEWHERE && sender->place != END_GONE) ||
+	    strcmp(node, requests_node) == 0 || strcmp(node, sender->node) == 0)
 		return;
+	sender->place = END_ELSEWHERE;
 	snprintf(sender->node, sizeof(sender->node), "%s", node);
 	redirect_settle(c);
 }

@@ -203,6 +203,9 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 		*other = (struct end){0};
 		known = false;
 	}
+	/* The other end may have migrated on before its last known node failed. If not, `node` resets it. */
+	if (other->place == END_GONE && !here)
+		other->place = END_ELSEWHERE;
 	own->place = END_COMES;
 	snprintf(own->app, sizeof(own->app), "%s", app);
 	if (!known && here)

@@ -1,0 +1,66 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that a node's outdated records of localhost sockets do not harm the applications that later
+# migrate to it.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+streams_follow
+cluster_vip
+
+# `echo tcp|udp PORT` returns what it receives from one client.
+cat >"$NETDIR/share/echo" <<'END'
+import socket, sys
+at = ("127.0.0.1", int(sys.argv[2]))
+if sys.argv[1] == "tcp":
+    c, _ = socket.create_server(at).accept()
+    while d := c.recv(99): c.sendall(d)
+else:
+    s = socket.socket(type=socket.SOCK_DGRAM); s.bind(at)
+    while True: s.sendto(*s.recvfrom(99))
+END
+# `ask tcp|udp PORT` sends one request, without retrying, whenever /share/ask-PORT appears.
+cat >"$NETDIR/share/ask" <<'END'
+import os, socket, sys, time
+c = socket.socket(type=socket.SOCK_STREAM if sys.argv[1] == "tcp" else socket.SOCK_DGRAM)
+c.connect(("127.0.0.1", int(sys.argv[2])))
+while True:
+    while not os.path.exists("/share/ask-" + sys.argv[2]): time.sleep(0.02)
+    c.send(b"?")
+    assert c.recv(99) == b"?"
+    os.remove("/share/ask-" + sys.argv[2])
+END
+replies() # PORT
+{
+	touch "$NETDIR/share/ask-$1"
+	wait_for "the reply from port $1" 10 test ! -e "$NETDIR/share/ask-$1"
+}
+listens() { on "$1" ss -Htuln "sport = :$2" | has .; }
+start_pair() # PROTOCOL PORT
+{
+	on n1 ssi-run --detach --name "$1-server" python3 /share/echo "$1" "$2"
+	wait_for "the $1 server listens" 5 listens n1 "$2"
+	on n1 ssi-run --detach --name "$1-client" python3 /share/ask "$1" "$2"
+	replies "$2"
+}
+move() { on n1 netctl migrate "$@"; }
+
+step "a UDP client migrates to a node that took it for the client of an application with another home"
+start_pair udp 5300
+on n2 ssi-run --detach --name other python3 /share/echo udp 5301
+wait_for "the other server listens" 5 listens n2 5301
+move other n1
+move other n2
+move udp-client n2
+replies 5300
+
+step "a TCP server migrates to a node that last saw its client on a node that has left the cluster"
+start_pair tcp 5400
+move tcp-server n2
+move tcp-client n3
+replies 5400
+move tcp-server n1
+move tcp-client n1
+on n3 netctl leave
+wait_get n2 nodes '[.[] | select(.state == "up")] | length' 2
+move tcp-server n2
+replies 5400

@@ -48,6 +48,10 @@ int root_prepare(char[CKPT_ERROR_MAX])
 void root_cache(json_t *)
 {
 }
+int root_mount_proc(pid_t, bool, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
 int root_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;

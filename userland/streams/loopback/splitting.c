@@ -170,12 +170,16 @@ static bool is_taken(int state)
 	return state > 0 && state != TCP_TIME_WAIT;
 }
 
-/* A request socket outlasts the listener that left this node, so it is destroyed when the end returns. */
+/*
+ * `state` may be that of a reservation which an earlier entry has released. A request socket outlasts the
+ * listener that left this node, so it is destroyed when the end returns.
+ */
 static bool is_in_use(const struct loopback_pair *p, int state)
 {
-	if (state != TCP_SYN_RECV || local_listener(&p->from))
-		return is_taken(state);
-	local_socket_destroy(p);
+	if (!is_taken(state))
+		return false;
+	if (state == TCP_SYN_RECV && !local_listener(&p->from))
+		local_socket_destroy(p);
 	return is_taken(local_socket(p));
 }
 

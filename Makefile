@@ -76,7 +76,7 @@ endif
 help:
 	@echo 'make                 build everything'
 	@echo 'sudo make demo       live-migrate a server behind a virtual IP, in VMs (KEEP=1 leaves them running)'
-	@echo 'sudo make check      run lint and the standard tests of every suite (about 12 minutes)'
+	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
 	@echo 'sudo make check-full run check and the long tests (hours); RESUME=1 continues after an interruption or a failure'
 	@echo 'make check-unit      run the unit tests (seconds)'
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'

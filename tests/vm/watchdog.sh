@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # nodes: 2
 # Verifies fencing under systemd, and that the watchdog fires for a hung node but not for one without a lease.
-. "${TEST_TOP:?}/tests/net/lib.sh"
+export CLUSTER=${TEST_TOP:?}/tests/vm/cluster
+. "$TEST_TOP/tests/net/lib.sh"
 cluster_up 2
 cluster_form 2
 long_lease

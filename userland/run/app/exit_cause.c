@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -28,20 +29,30 @@ static bool has_kernel_pids(void)
 	return stat("/proc/self/ns/pid", &st) == 0 && st.st_ino == INITIAL_PID_NS;
 }
 
-/* Returns true if the kernel has recently logged that its OOM killer has chosen the program. */
+/* The log's clock drifts, so a record's age counts only if its PID cannot be compared. */
+static bool names_program(const char *record)
+{
+	const char *kill = strstr(record, "Killed process ");
+	long long at_us;
+	int pid;
+
+	if (!kill || sscanf(kill, "Killed process %d", &pid) != 1 ||
+	    sscanf(record, "%*u,%*u,%lld", &at_us) != 1)
+		return false;
+	if (run.main_pid && has_kernel_pids())
+		return pid == run.main_pid;
+	return llabs(monotonic_ms() - at_us / 1000) < RECENT_MS;
+}
+
 static bool kernel_log_has_oom(void)
 {
 	_close_ int fd = open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	char record[KMSG_MAX + 1], pid[32];
-	long long at_us;
+	char record[KMSG_MAX + 1];
 	ssize_t n;
 
-	snprintf(pid, sizeof(pid), "Killed process %d (", run.main_pid);
 	while (fd >= 0 && ((n = read(fd, record, KMSG_MAX)) > 0 || (n < 0 && errno == EPIPE))) {
 		record[n > 0 ? n : 0] = '\0';
-		if (strstr(record, "Killed process ") && sscanf(record, "%*u,%*u,%lld", &at_us) == 1 &&
-		    monotonic_ms() - at_us / 1000 < RECENT_MS &&
-		    (strstr(record, pid) || !run.main_pid || !has_kernel_pids()))
+		if (names_program(record))
 			return true;
 	}
 	return false;
@@ -53,8 +64,8 @@ static bool was_out_of_memory(void)
 	char dir[1200];
 
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
-	if (*run.space.cgroup && cgroup_shows(dir, "memory.events", "oom_kill 0\n"))
-		return false;
+	if (*run.space.cgroup && cgroup_shows(dir, "memory.events", "oom_kill "))
+		return !cgroup_shows(dir, "memory.events", "oom_kill 0\n");
 	return kernel_log_has_oom();
 }
 

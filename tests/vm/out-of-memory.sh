@@ -9,7 +9,9 @@ cluster_form 1
 last_line() { on n1 netctl logs "$1" 2>/dev/null | tail -n 1 | has "$2"; }
 
 on n1 ssi-run --detach --name other sleep 1000
-on n1 ssi-run --detach --name hog sh -c 'until [ -e /run/grow ]; do sleep 0.2; done; exec tail /dev/zero'
+# Commands inherit the guest agent's protection from the OOM killer.
+on n1 choom -n 0 -- ssi-run --detach --name hog \
+	sh -c 'until [ -e /run/grow ]; do sleep 0.2; done; exec tail /dev/zero'
 on n1 sh -c 'systemctl set-property --runtime ssi-hog.scope MemoryMax=32M MemorySwapMax=0 && touch /run/grow'
 wait_for "the cause in the program's log" 30 last_line hog "killed by the kernel's OOM killer"
 on n1 netctl signal other KILL

@@ -41,5 +41,5 @@ step "at shutdown, netd stops after the applications"
 on n2 systemctl show -p After ssi.slice | has netd.service
 
 step "a node that has left disarms the watchdog"
-on n2 netctl leave
+on n2 netctl leave --force
 wait_for "the disarming" 20 armed 'inactive 5'

@@ -18,6 +18,7 @@
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_no_vote.h"
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
@@ -488,6 +489,7 @@ static void add_node(void *arg, const struct member_node *node)
 		      info->address);
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
 	json_object_set_new(o, "no_vote", json_boolean(member_never_votes(info->raft_id)));
+	json_object_set_new(o, "level", json_integer(member_level(l->n->member, info->number)));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
 	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));

@@ -66,6 +66,7 @@ int member_new(const struct member_params *p, struct member **out)
 	if (r < 0)
 		return r;
 	kddm_link(m->nodes, &nodes_linker, m);
+	member_level_new(m);
 	member_raft_new(m);
 	member_generation_new(m);
 	r = member_clone_new(m);
@@ -98,6 +99,7 @@ void member_free(struct member *m)
 	free(m->parts);
 	free(m->loop);
 	free(m->links);
+	free(m->levels);
 	free(m->wires);
 	free(m->own);
 	free(m->lead);

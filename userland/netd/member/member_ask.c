@@ -148,6 +148,8 @@ void member_cluster(struct member *m, struct member_cluster *out)
 		out->failure = member_clone_failure(m, &out->failure_remedy);
 	if (!out->failure)
 		out->failure = member_generation_failure(m, &out->failure_remedy);
+	if (!out->failure)
+		out->failure = member_level_failure(m, &out->failure_remedy);
 	if (!m->raft)
 		return;
 	out->term = kddm_raft_term(m->raft);

@@ -25,6 +25,7 @@
  *   member_suspect.c     detects unreachable nodes before they are declared dead
  * Other nodes
  *   member_link.c        dispatches hellos and messages
+ *   member_level.h       the feature level of each node
  *   member_raft.c        transport for Raft messages
  *   member_key.c         authenticates connections by cluster key or token
  *   member_rotate.c      key rotation
@@ -47,6 +48,7 @@
 #include "lease.h"
 #include "member.h"
 #include "member_change.h"
+#include "member_level.h"
 #include "member_life.h"
 #include "member_no_vote.h"
 #include "member_version.h"
@@ -117,6 +119,7 @@ struct member {
 	struct member_voters *voters;		  /* member_voters.c */
 	struct member_suspicion *suspicion;	  /* member_suspect.c */
 	struct member_links *links;		  /* member_link.c */
+	struct member_levels *levels; /* member_level.c */
 	struct member_wires *wires;		  /* member_raft.c */
 	struct member_known *known;		  /* member_known.c */
 	struct member_disk *disk;		  /* member_disk.c */
@@ -326,15 +329,19 @@ uint64_t member_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 
 /* Returns "" if both nodes support a common protocol version, else an error message. */
 const char *member_version_differs(json_t *hello);
 
-/* member_shares.c */
-void member_shares_pack(json_t *hello);
-/* Returns true if a load-balanced port exists and the sender of the hello does not support such ports. */
-bool member_shares_lacks(struct member *m, json_t *hello);
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
 bool member_log_once(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
 void member_refused(struct member *m, json_t *reply);
+
+/* member_level.c */
+void member_level_new(struct member *m);
+void member_level_tick(struct member *m);
+/* If the hello comes from a node that is too old, refuses it and returns true. Otherwise records the level. */
+bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose);
+/* Returns an error message if a member is refused because of its release, else NULL. */
+const char *member_level_failure(const struct member *m, const char **remedy);
 
 /* member_key.c */
 int member_key_load(struct member *m); /* 1: loaded, 0: no key, or a negative errno */

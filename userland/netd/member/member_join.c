@@ -163,11 +163,6 @@ static void join_cluster(struct member *m, json_t *reply)
 				m->job->peer);
 		return;
 	}
-	if (m->id.no_vote && !json_is_true(json_object_get(reply, "no_vote"))) {
-		member_job_fail(m, 1, "upgrade that node first", "%s runs a release that ignores --no-vote",
-				m->job->peer);
-		return;
-	}
 	if (member_choose_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
 		return;
 	if (store_received_key(m, reply) < 0) {
@@ -290,15 +285,14 @@ void member_hello_query(struct member *m, struct secure_conn *c, const char *ide
 	json_t *reply;
 
 	(void)identity;
+	(void)hello;
 	if (!m->insecure)
 		member_hex(m->keys.key, sizeof(m->keys.key), key);
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
 			  "key_generation", (int)m->keys.generation);
 	generation_pack(reply, &m->id.generation);
-	if (json_is_true(json_object_get(hello, "no_vote")))
-		member_no_vote_admit(m, c, reply);
-	else
-		secure_answer(c, reply);
+	json_object_set_new(reply, "no_vote", json_true()); /* release 0.2 requires this confirmation */
+	secure_answer(c, reply);
 	explicit_bzero(key, sizeof(key));
 }
 
@@ -402,5 +396,4 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 void member_join_new(struct member *m)
 {
 	peer_handle(m->peers, "member.join", handle_join, m);
-	member_no_vote_new(m);
 }

@@ -38,7 +38,8 @@ json_t *member_make_hello(void *arg, const char *purpose)
 			  raft_id, "address", m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
 	generation_pack(hello, &m->id.generation);
 	member_clone_pack(m, hello);
-	member_shares_pack(hello);
+	/* Release 0.2 refuses a node without this field while the cluster has a load-balanced port. */
+	json_object_set_new(hello, "shares", json_true());
 	return hello;
 }
 
@@ -175,22 +176,16 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 		secure_refuse(c, 1, "try again later", "the contacted node is shutting down");
 		return;
 	}
-	if (!strcmp(purpose, "query")) {
-		member_hello_query(m, c, identity, hello);
-		return;
-	}
-	if (!cluster || strcmp(cluster, m->id.cluster)) {
+	if (strcmp(purpose, "query") && (!cluster || strcmp(cluster, m->id.cluster))) {
 		secure_refuse(c, 1, "check the address", "that node belongs to another cluster");
 		return;
 	}
-	if (member_shares_lacks(m, hello)) {
-		member_refuse(m, c, "upgrade the node first, or stop the backends that `netctl ports` lists",
-			      "the cluster has a load-balanced port, which the connecting node's version "
-			      "does not support");
+	if (member_level_refuses(m, c, hello, purpose))
 		return;
-	}
 	/* A token only authorizes joining, not any other member traffic. */
-	if (!strcmp(purpose, "join"))
+	if (!strcmp(purpose, "query"))
+		member_hello_query(m, c, identity, hello);
+	else if (!strcmp(purpose, "join"))
 		hello_join(m, c, hello);
 	else if (member_is_token(identity) && !m->insecure)
 		secure_refuse(c, 1, "use the cluster key", "a token can only be used to join");

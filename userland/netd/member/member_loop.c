@@ -142,6 +142,7 @@ static void on_tick(uv_timer_t *t)
 	}
 	if (m->raft)
 		member_lead_tick(m);
+	member_level_tick(m);
 	member_known_tick(m);
 	member_rotate_tick(m);
 	member_update_status(m);

@@ -25,12 +25,4 @@ static inline uint64_t member_raft_id(uint64_t random, bool no_vote)
 	return no_vote ? NO_VOTE_MARK | (random & ~NO_VOTE_MASK) : random & INT64_MAX;
 }
 
-struct json_t;
-struct member;
-struct secure_conn;
-
-void member_no_vote_new(struct member *m);
-/* Answer the query of a joining node with `reply`, which is stolen, if every possible leader honours the mark. */
-void member_no_vote_admit(struct member *m, struct secure_conn *c, struct json_t *reply);
-
 #endif

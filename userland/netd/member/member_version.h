@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The range of inter-node protocol versions that this netd supports. A hello contains the range ("vmin",
- * "v"), and two nodes use the highest version they have in common. A release that changes the wire or log
- * format raises the maximum and keeps supporting the previous version, which allows rolling upgrades.
+ * "v"), and nodes whose ranges do not overlap refuse each other. The maximum is this release's feature level,
+ * and the minimum is that of the previous release, which allows rolling upgrades.
  *
- * Protocol 1 runs inside TLS. The hello (secure.h) is followed, depending on its purpose, by peer frames
+ * The protocol runs inside TLS. The hello (secure.h) is followed, depending on its purpose, by peer frames
  * (peer_int.h), Raft messages in libraft's format (kddm_message.h), or a byte stream.
  */
 #ifndef SSI_MEMBER_VERSION_H
@@ -12,8 +12,10 @@
 
 #include <jansson.h>
 
-#define MEMBER_PROTOCOL	    1
-#define MEMBER_PROTOCOL_MIN 1
+#include "userland/netd/sets/feature_level.h"
+
+#define MEMBER_PROTOCOL	    LEVEL_0_3
+#define MEMBER_PROTOCOL_MIN LEVEL_0_2
 
 extern const unsigned int member_protocol;
 extern const unsigned int member_protocol_min;

@@ -42,6 +42,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "feature_level.h"
+
 #define KDDM_KEY_MAX   128
 #define KDDM_VALUE_MAX 8192
 #define KDDM_BATCH_MAX 8192 /* operations per log entry */
@@ -69,6 +71,7 @@ struct kddm_type {
 	uint16_t id; /* used on the wire; never reuse an ID */
 	const char *name;
 	size_t key_len; /* fixed key length, or 0 for variable */
+	enum feature_level level; /* what a node needs to store the set, or 0; see member/member_level.h */
 	/*
 	 * Called on every node when the entry that declares `node` dead is applied: for each object that
 	 * the node owns or, with `on_death_any`, for every object. Must be deterministic and may write only

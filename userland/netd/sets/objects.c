@@ -6,7 +6,10 @@
  * the same in all releases.
  */
 #include "objects.h"
+
+#include "data_table.h"
 #include "nodes.h"
+#include "service_table.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -297,5 +300,9 @@ int objects_register(struct kddm *k, struct objects *out)
 		err = kddm_set_register(k, &blocks_type, &out->blocks);
 	if (!err)
 		err = kddm_set_register(k, &flows_type, &out->flows);
+	if (!err)
+		err = kddm_set_register(k, &data_type, &out->data);
+	if (!err)
+		err = kddm_set_register(k, &services_type, &out->services);
 	return err;
 }

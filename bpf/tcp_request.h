@@ -31,17 +31,17 @@ extern int bpf_sk_assign_tcp_reqsk(struct __sk_buff *skb, struct sock *sk, struc
 				   int attrs__sz) __ksym __weak;
 
 /* The timestamps remain zero. */
-static __always_inline struct bpf_tcp_req_attrs tcp_request_attrs(const struct dip_embryo *e)
+static __always_inline struct bpf_tcp_req_attrs tcp_request_attrs(const struct dip_pending_conn *e)
 {
 	return (struct bpf_tcp_req_attrs){
 		.mss = e->mss,
 		.rcv_wscale = e->rcv_wscale,
 		.snd_wscale = e->snd_wscale,
-		.ecn_ok = !!(e->flags & DIP_EMBRYO_ECN),
-		.wscale_ok = !!(e->flags & DIP_EMBRYO_WSCALE),
-		.sack_ok = !!(e->flags & DIP_EMBRYO_SACK),
-		.tstamp_ok = !!(e->flags & DIP_EMBRYO_TIMES),
-		.usec_ts_ok = !!(e->flags & DIP_EMBRYO_USEC),
+		.ecn_ok = !!(e->flags & DIP_PENDING_ECN),
+		.wscale_ok = !!(e->flags & DIP_PENDING_WSCALE),
+		.sack_ok = !!(e->flags & DIP_PENDING_SACK),
+		.tstamp_ok = !!(e->flags & DIP_PENDING_TIMES),
+		.usec_ts_ok = !!(e->flags & DIP_PENDING_USEC),
 	};
 }
 

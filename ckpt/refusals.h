@@ -30,7 +30,7 @@
  *   notes     receives, in the same format, the state that is not migrated; may be NULL
  */
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *parted, json_t *notes);
+		   json_t *split_conns, json_t *notes);
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
 const char *ckpt_refusal(json_t *list, char *out, size_t size);
 /*

@@ -37,7 +37,7 @@ struct {
  * Return the TCP header, or NULL for a fragment or unusual IP headers. As everywhere in this file, the
  * header is read in place to save BPF stack space.
  */
-static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb, const struct dip_flow *f)
+static __always_inline const struct pending_tcp *group_tcp(struct __sk_buff *skb, const struct dip_flow *f)
 {
 	const __u8 *data = (const __u8 *)(long)skb->data, *end = (const __u8 *)(long)skb->data_end, *th;
 
@@ -49,7 +49,7 @@ static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb,
 		th = data + 14 + 40;
 	else
 		return NULL;
-	return th + 20 > end ? NULL : (const struct embryo_tcp *)th;
+	return th + 20 > end ? NULL : (const struct pending_tcp *)th;
 }
 
 /*
@@ -57,7 +57,7 @@ static __always_inline const struct embryo_tcp *group_tcp(struct __sk_buff *skb,
  * options.
  */
 static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *listener,
-					const struct embryo_tcp *th, __u8 family)
+					const struct pending_tcp *th, __u8 family)
 {
 	void *ip = (void *)(long)skb->data + 14;
 
@@ -70,7 +70,7 @@ static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *
  * A request socket matches only if the packet acknowledges its SYN-ACK, because another backend may also
  * have answered the client's SYN.
  */
-static __always_inline int group_confirms(struct bpf_sock *skc, const struct embryo_tcp *th)
+static __always_inline int group_confirms(struct bpf_sock *skc, const struct pending_tcp *th)
 {
 	struct tcp_request_sock *req = bpf_skc_to_tcp_request_sock(skc);
 
@@ -100,7 +100,7 @@ static __always_inline struct bpf_sock *group_socket(struct __sk_buff *skb, cons
  */
 __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 {
-	const struct embryo_tcp *th;
+	const struct pending_tcp *th;
 	struct bpf_sock_tuple tuple;
 	struct bpf_sock *skc;
 	int found, begins;
@@ -113,7 +113,7 @@ __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 	if (!skc)
 		return begins | DIP_FOUND_NONE;
 	found = DIP_FOUND_CONN;
-	if (skc->state == EMBRYO_TCP_LISTEN)
+	if (skc->state == PENDING_TCP_LISTEN)
 		found = th && group_cookie(skb, skc, th, f->family) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
 	else if (skc->state == GROUP_TIME_WAIT)
 		found = DIP_FOUND_OVER;
@@ -129,9 +129,9 @@ __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
  */
 __noinline int group_expects(struct __sk_buff *skb, const struct dip_flow *f)
 {
-	struct dip_embryo_key k = {};
-	const struct embryo_tcp *th;
-	const struct dip_embryo *e;
+	struct dip_pending_key k = {};
+	const struct pending_tcp *th;
+	const struct dip_pending_conn *e;
 
 	if (!f)
 		return 0;
@@ -140,7 +140,7 @@ __noinline int group_expects(struct __sk_buff *skb, const struct dip_flow *f)
 	k.rport = f->rport;
 	k.lport = f->lport;
 	k.family = f->family;
-	e = bpf_map_lookup_elem(&dip_embryos, &k);
+	e = bpf_map_lookup_elem(&dip_pending, &k);
 	th = group_tcp(skb, f);
 	return e && th && th->flags & TCP_ACK && bpf_ntohl(th->ack) == e->snt_isn + 1;
 }
@@ -150,7 +150,7 @@ static __always_inline struct dip_result group_look_own(struct __sk_buff *skb, c
 {
 	int found = group_find(skb, f);
 
-	if (found == DIP_FOUND_NONE && dip_embryos_any && group_expects(skb, f))
+	if (found == DIP_FOUND_NONE && dip_pending_any && group_expects(skb, f))
 		found = DIP_FOUND_CONN;
 	return dip_group_found(r, found & GROUP_BEGINS, found & (GROUP_BEGINS - 1));
 }

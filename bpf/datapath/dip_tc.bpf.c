@@ -199,12 +199,12 @@ static __always_inline int set_packet_host(struct __sk_buff *skb)
 }
 
 /*
- * Pass the packet to the local stack. If it belongs to a migrated pending connection, embryo() first
+ * Pass the packet to the local stack. If it belongs to a migrated pending connection, pending_conn() first
  * creates the request socket.
  */
 static __always_inline int deliver_local(struct __sk_buff *skb)
 {
-	if (dip_embryos_any && embryo(skb))
+	if (dip_pending_any && pending_conn(skb))
 		return TC_ACT_SHOT;
 	return set_packet_host(skb);
 }
@@ -470,16 +470,16 @@ static __always_inline int tc_out(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
-	int said;
+	int verdict;
 
 	if (skb->protocol == bpf_htons(ETHER_ARP))
 		return arp_out(skb, &t);
 	if (!parse_fast(skb, &f, DIP_OUT)) {
 		parse_skb(skb, &f, DIP_OUT);
 		/* This includes messages addressed to a VIP, which all nodes must receive. */
-		said = f.flags & DIP_F_ND ? nd_out(skb, &t) : ND_NOT_OURS;
-		if (said != ND_NOT_OURS)
-			return said;
+		verdict = f.flags & DIP_F_ND ? nd_out(skb, &t) : ND_NOT_OURS;
+		if (verdict != ND_NOT_OURS)
+			return verdict;
 	}
 	if (!leaves(skb, &f))
 		return TC_ACT_SHOT;

@@ -5,16 +5,16 @@
  * connection from a single ACK that answers a SYN cookie. Since Linux 6.8, a BPF program can validate that
  * ACK instead and supply the negotiated TCP options.
  */
-#ifndef SSI_BPF_EMBRYO_H
-#define SSI_BPF_EMBRYO_H
+#ifndef SSI_BPF_PENDING_H
+#define SSI_BPF_PENDING_H
 
 #include "dip_maps.h"
 #include "tcp_request.h"
 
-#define EMBRYO_TCP_LISTEN  10
-#define EMBRYO_TS	   8 /* kind of the TCP timestamps option */
-#define EMBRYO_OPTS	   40
-#define EMBRYO_OPTS_LOOKED 12 /* maximum number of options to scan */
+#define PENDING_TCP_LISTEN  10
+#define PENDING_TS	    8 /* kind of the TCP timestamps option */
+#define PENDING_OPTS	    40
+#define PENDING_OPTS_LOOKED 12 /* maximum number of options to scan */
 
 #define TCP_FIN 0x01
 #define TCP_SYN 0x02
@@ -25,14 +25,14 @@
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, DIP_EMBRYOS_MAX);
-	__type(key, struct dip_embryo_key);
-	__type(value, struct dip_embryo);
-} dip_embryos SEC(".maps");
+	__uint(max_entries, DIP_PENDING_MAX);
+	__type(key, struct dip_pending_key);
+	__type(value, struct dip_pending_conn);
+} dip_pending SEC(".maps");
 
-volatile __u32 dip_embryos_any; /* 0 if the map is empty, to skip the lookup */
+volatile __u32 dip_pending_any; /* 0 if the map is empty, to skip the lookup */
 
-struct embryo_tcp {
+struct pending_tcp {
 	__be16 sport, dport;
 	__be32 seq, ack;
 	__u8 doff, flags;
@@ -43,7 +43,7 @@ struct embryo_tcp {
  * Fill in the addresses of the key and return the offset of the TCP header. Return 0 for a fragment or a
  * non-TCP packet.
  */
-static __always_inline __u32 embryo_key(struct __sk_buff *skb, struct dip_embryo_key *k)
+static __always_inline __u32 pending_key(struct __sk_buff *skb, struct dip_pending_key *k)
 {
 	__u32 at = 14 + 40;
 	__u8 ip[12];
@@ -72,8 +72,8 @@ static __always_inline __u32 embryo_key(struct __sk_buff *skb, struct dip_embryo
  * Look up the socket for key k. Return 1 for a listener, 0 for a connection, and -1 for no socket or on
  * failure. For a listener, if attrs is set, also assign a new request socket to the packet.
  */
-static __always_inline int embryo_assign(struct __sk_buff *skb, const struct dip_embryo_key *k,
-					 struct bpf_tcp_req_attrs *attrs)
+static __always_inline int pending_assign(struct __sk_buff *skb, const struct dip_pending_key *k,
+					  struct bpf_tcp_req_attrs *attrs)
 {
 	struct bpf_sock_tuple tuple;
 	struct bpf_sock *skc;
@@ -96,7 +96,7 @@ static __always_inline int embryo_assign(struct __sk_buff *skb, const struct dip
 	skc = bpf_skc_lookup_tcp(skb, &tuple, size, BPF_F_CURRENT_NETNS, 0);
 	if (!skc)
 		return -1;
-	if (skc->state == EMBRYO_TCP_LISTEN) {
+	if (skc->state == PENDING_TCP_LISTEN) {
 		ret = 1;
 		sk = (struct sock *)bpf_skc_to_tcp_sock(skc);
 		if (attrs && sk && bpf_sk_assign_tcp_reqsk(skb, sk, attrs, sizeof(*attrs)))
@@ -114,35 +114,35 @@ static __always_inline int embryo_assign(struct __sk_buff *skb, const struct dip
  */
 static __noinline int begins_anew(struct __sk_buff *skb)
 {
-	struct dip_embryo_key k = {};
-	struct embryo_tcp th;
-	__u32 at = embryo_key(skb, &k);
+	struct dip_pending_key k = {};
+	struct pending_tcp th;
+	__u32 at = pending_key(skb, &k);
 
 	if (!at || bpf_skb_load_bytes(skb, at, &th, sizeof(th)) ||
 	    (th.flags & (TCP_SYN | TCP_ACK)) != TCP_SYN)
 		return 0;
 	k.rport = th.sport;
 	k.lport = th.dport;
-	return embryo_assign(skb, &k, NULL) < 0;
+	return pending_assign(skb, &k, NULL) < 0;
 }
 
 /* Copy the segment's TCP timestamps into attrs. Return 0, or -1 if it has no timestamps option. */
-static __always_inline int embryo_times(struct __sk_buff *skb, __u32 at, __u32 end,
-					struct bpf_tcp_req_attrs *attrs)
+static __always_inline int pending_times(struct __sk_buff *skb, __u32 at, __u32 end,
+					 struct bpf_tcp_req_attrs *attrs)
 {
 	__u8 opt[2];
 	__be32 ts[2];
 	int i;
 
 	at += 20;
-	for (i = 0; i < EMBRYO_OPTS_LOOKED && at + 2 <= end; i++) {
+	for (i = 0; i < PENDING_OPTS_LOOKED && at + 2 <= end; i++) {
 		if (bpf_skb_load_bytes(skb, at, opt, sizeof(opt)) || !opt[0])
 			return -1;
 		if (opt[0] == 1) {
 			at++;
 			continue;
 		}
-		if (opt[0] == EMBRYO_TS) {
+		if (opt[0] == PENDING_TS) {
 			if (bpf_skb_load_bytes(skb, at + 2, ts, sizeof(ts)))
 				return -1;
 			attrs->rcv_tsval = bpf_ntohl(ts[0]);
@@ -160,44 +160,44 @@ static __always_inline int embryo_times(struct __sk_buff *skb, __u32 at, __u32 e
  * Create the connection from the peer's first segment after the SYN-ACK. Return 1 if the segment must be
  * dropped.
  */
-static __always_inline int embryo_begin(struct __sk_buff *skb, __u32 at, const struct embryo_tcp *th,
-					const struct dip_embryo_key *k, const struct dip_embryo *e)
+static __always_inline int pending_begin(struct __sk_buff *skb, __u32 at, const struct pending_tcp *th,
+					 const struct dip_pending_key *k, const struct dip_pending_conn *e)
 {
 	struct bpf_tcp_req_attrs attrs = tcp_request_attrs(e);
 
-	if (attrs.tstamp_ok && embryo_times(skb, at, at + (th->doff >> 4) * 4, &attrs))
+	if (attrs.tstamp_ok && pending_times(skb, at, at + (th->doff >> 4) * 4, &attrs))
 		return 1;
-	return embryo_assign(skb, k, &attrs) < 0;
+	return pending_assign(skb, k, &attrs) < 0;
 }
 
 /* Match a segment accepted for this node against the pending connections. Return 1 if it must be dropped. */
-__noinline int embryo(struct __sk_buff *skb)
+__noinline int pending_conn(struct __sk_buff *skb)
 {
-	struct dip_embryo_key k = {};
-	struct embryo_tcp th;
-	struct dip_embryo *e;
+	struct dip_pending_key k = {};
+	struct pending_tcp th;
+	struct dip_pending_conn *e;
 	__u32 at;
 
 	if (!bpf_ksym_exists(bpf_sk_assign_tcp_reqsk))
 		return 0;
-	at = embryo_key(skb, &k);
+	at = pending_key(skb, &k);
 	if (!at || bpf_skb_load_bytes(skb, at, &th, sizeof(th)))
 		return 0;
 	k.rport = th.sport;
 	k.lport = th.dport;
-	e = bpf_map_lookup_elem(&dip_embryos, &k);
+	e = bpf_map_lookup_elem(&dip_pending, &k);
 	if (!e)
 		return 0;
 	if (th.flags & TCP_SYN && bpf_ntohl(th.seq) == e->rcv_isn)
 		return 1; /* retransmitted SYN; the SYN-ACK is retransmitted separately */
-	if (th.flags & (TCP_SYN | TCP_RST) || !embryo_assign(skb, &k, NULL)) {
-		bpf_map_delete_elem(&dip_embryos, &k); /* aborted, or already established */
+	if (th.flags & (TCP_SYN | TCP_RST) || !pending_assign(skb, &k, NULL)) {
+		bpf_map_delete_elem(&dip_pending, &k); /* aborted, or already established */
 		return 0;
 	}
 	if (!(th.flags & TCP_ACK) || bpf_ntohl(th.seq) != e->rcv_isn + 1 ||
 	    bpf_ntohl(th.ack) != e->snt_isn + 1)
 		return 1; /* the peer retransmits it once the connection exists */
-	return embryo_begin(skb, at, &th, &k, e);
+	return pending_begin(skb, at, &th, &k, e);
 }
 
 #endif

@@ -55,10 +55,10 @@ struct pairs {
 	__uint(max_entries, 2 * LOOPBACK_FEW + LOOPBACK_PLACES);
 	__type(key, struct loopback_pair);
 	__type(value, struct loopback_way);
-} parted SEC(".maps");
+} split_conns SEC(".maps");
 
 /*
- * Overflow map for entries that do not fit in `parted`. A large hash map is slow to create and needs memory
+ * Overflow map for entries that do not fit in `split_conns`. A large hash map is slow to create and needs memory
  * in proportion to its maximum size, so ssi-streams creates this one on demand
  * (userland/lib/loaders/loopback.c).
  */
@@ -197,7 +197,7 @@ static __always_inline void *overflow_map(void)
 /* Return NULL if the connection is not split across nodes. */
 static __always_inline struct loopback_way *find_route(const struct loopback_pair *p)
 {
-	struct loopback_way *way = bpf_map_lookup_elem(&parted, p);
+	struct loopback_way *way = bpf_map_lookup_elem(&split_conns, p);
 	void *rest;
 
 	if (way)
@@ -211,7 +211,7 @@ static __always_inline bool add_split_pair(const struct loopback_pair *p, __u32 
 	const struct loopback_way way = {.home = home};
 	void *rest;
 
-	if (bpf_map_update_elem(&parted, p, &way, BPF_ANY) == 0)
+	if (bpf_map_update_elem(&split_conns, p, &way, BPF_ANY) == 0)
 		return true;
 	rest = overflow_map();
 	return rest && bpf_map_update_elem(rest, p, &way, BPF_ANY) == 0;
@@ -223,8 +223,8 @@ static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 	struct loopback_pair back = {.from = p->to, .to = p->from};
 	void *rest = overflow_map();
 
-	bpf_map_delete_elem(&parted, p);
-	bpf_map_delete_elem(&parted, &back);
+	bpf_map_delete_elem(&split_conns, p);
+	bpf_map_delete_elem(&split_conns, &back);
 	if (rest) {
 		bpf_map_delete_elem(rest, p);
 		bpf_map_delete_elem(rest, &back);

@@ -18,7 +18,7 @@
 
 struct loopback_handshake {
 	struct loopback_pair pair; /* from the client to the server */
-	struct dip_embryo agreed;
+	struct dip_pending_conn agreed;
 	__u32 clock; /* the server's TCP timestamp clock */
 };
 

@@ -11,7 +11,7 @@ struct half_open {
 	__u16 lport; /* host byte order */
 	__u32 clock; /* current value of the local timestamp clock */
 	__u32 echo;  /* the peer's latest timestamp (ts_recent) */
-	struct dip_embryo agreed;
+	struct dip_pending_conn agreed;
 	__u8 family; /* DIP_INET or DIP_INET6 */
 	__u8 pad[3];
 };

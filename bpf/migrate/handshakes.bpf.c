@@ -96,11 +96,11 @@ static __always_inline void read_negotiated(struct half_open *h, struct tcp_requ
 	h->agreed.mss = BPF_CORE_READ(req, req.req.mss);
 	h->agreed.snd_wscale = BPF_CORE_READ_BITFIELD_PROBED(ireq, snd_wscale);
 	h->agreed.rcv_wscale = BPF_CORE_READ_BITFIELD_PROBED(ireq, rcv_wscale);
-	h->agreed.flags = (BPF_CORE_READ_BITFIELD_PROBED(ireq, wscale_ok) ? DIP_EMBRYO_WSCALE : 0) |
-			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, sack_ok) ? DIP_EMBRYO_SACK : 0) |
-			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, tstamp_ok) ? DIP_EMBRYO_TIMES : 0) |
-			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, ecn_ok) ? DIP_EMBRYO_ECN : 0) |
-			  (usec ? DIP_EMBRYO_USEC : 0);
+	h->agreed.flags = (BPF_CORE_READ_BITFIELD_PROBED(ireq, wscale_ok) ? DIP_PENDING_WSCALE : 0) |
+			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, sack_ok) ? DIP_PENDING_SACK : 0) |
+			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, tstamp_ok) ? DIP_PENDING_TIMES : 0) |
+			  (BPF_CORE_READ_BITFIELD_PROBED(ireq, ecn_ok) ? DIP_PENDING_ECN : 0) |
+			  (usec ? DIP_PENDING_USEC : 0);
 	h->echo = BPF_CORE_READ(req, req.req.ts_recent);
 	h->clock = (__u32)(bpf_ktime_get_ns() / (usec ? 1000 : 1000000)) + BPF_CORE_READ(req, ts_off);
 }

@@ -34,6 +34,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/image/root.h"
@@ -41,7 +42,7 @@
 /* If the refusal was a duplicate, the last entry already has its peer name. */
 void check_set_peer_name(struct check *c, const char *who)
 {
-	json_t *last = json_array_get(c->parted, json_array_size(c->parted) - 1);
+	json_t *last = json_array_get(c->split_conns, json_array_size(c->split_conns) - 1);
 
 	if (last && !json_object_get(last, "with"))
 		json_object_set_new(last, "with", json_string(who));
@@ -162,10 +163,10 @@ static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
 {
 	json_t *refusals = c->refusals;
 
-	if (c->parted)
-		c->refusals = c->parted;
+	if (c->split_conns)
+		c->refusals = c->split_conns;
 	check_refuse_fd(c, f, "the other end of this pipe is held outside the application", CHECK_FOLLOW);
-	if (c->refusals == c->parted)
+	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
 	c->refusals = refusals;
 }
@@ -202,7 +203,7 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
  */
 static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
 {
-	if (!c->parted || !pipes_relay_idle || *f->link != '/' || fds_mode(f) != O_RDONLY ||
+	if (!c->split_conns || !pipes_relay_idle || *f->link != '/' || fds_mode(f) != O_RDONLY ||
 	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
@@ -218,7 +219,7 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 			return;
 	both = c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : NULL;
 	if (both && both->readers && both->writers) {
-		if (both->named && c->parted)
+		if (both->named && c->split_conns)
 			check_both_ends(c, f);
 		return;
 	}
@@ -309,16 +310,16 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 	json_t *refusals = c->refusals;
 	ino_t peer;
 
-	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->parted))
+	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->split_conns))
 		return;
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (!peer || is_own_socket(c, peer) || check_in_flight(c, peer))
 		return;
-	if (c->parted && can_relay(f, fd))
-		c->refusals = c->parted;
+	if (c->split_conns && can_relay(f, fd))
+		c->refusals = c->split_conns;
 	check_refuse_fd(c, f, "this UNIX socket is connected to a process outside the application",
 			CHECK_FOLLOW);
-	if (c->refusals == c->parted)
+	if (c->refusals == c->split_conns)
 		name_unix_peer(c, fd);
 	c->refusals = refusals;
 }
@@ -545,7 +546,7 @@ static void check_maps(struct check *c, pid_t pid)
 }
 
 json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *parted, json_t *notes)
+		   json_t *split_conns, json_t *notes)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	struct check c = {.refusals = json_array(),
@@ -555,7 +556,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 			  .pipes = pipes,
 			  .data = data,
 			  .ipc_host = ipc_host,
-			  .parted = parted};
+			  .split_conns = split_conns};
 
 	groups_read();
 	check_sockets(&c, true);
@@ -599,10 +600,9 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 const char *ckpt_refusal(json_t *list, char *out, size_t size)
 {
 	json_t *first = json_array_get(list, 0);
-	const char *path = json_string_value(json_object_get(first, "path"));
+	const char *path = field_string(first, "path");
 
-	snprintf(out, size, "pid %d fd %d%s%s: %s", (int)json_integer_value(json_object_get(first, "pid")),
-		 (int)json_integer_value(json_object_get(first, "fd")), path && *path ? " " : "",
-		 path ? path : "", json_string_value(json_object_get(first, "reason")));
-	return json_string_value(json_object_get(first, "remedy"));
+	snprintf(out, size, "pid %d fd %d%s%s: %s", (int)field_int(first, "pid"), (int)field_int(first, "fd"),
+		 path && *path ? " " : "", path ? path : "", field_string(first, "reason"));
+	return field_string(first, "remedy");
 }

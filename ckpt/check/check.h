@@ -18,7 +18,7 @@ void check_inet(struct check *c, const struct ckpt_fd *f, int fd);
 void check_namespaces(struct check *c, pid_t pid);
 void check_namespace_fd(struct check *c, const struct ckpt_fd *f);
 
-/* Sets the "with" field of the last entry in `parted` to the name of the peer. */
+/* Sets the "with" field of the last entry in `split_conns` to the name of the peer. */
 void check_set_peer_name(struct check *c, const char *who);
 
 /* check_peers.c. Call it after all the application's sockets have been collected. */

@@ -14,6 +14,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
 #include "ckpt/refusals.h"
+#include "userland/lib/util/json_fields.h"
 
 #define NOTES_FILE "notes" /* in the image directory */
 
@@ -37,9 +38,8 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 	json_t *first = json_array_get(refusals, 0);
 
 	if (first)
-		snprintf(error, CKPT_ERROR_MAX, "%.700s: %s",
-			 json_string_value(json_object_get(first, "path")),
-			 json_string_value(json_object_get(first, "reason")));
+		snprintf(error, CKPT_ERROR_MAX, "%.700s: %s", field_string(first, "path"),
+			 field_string(first, "reason"));
 	return first ? -EAGAIN : 0;
 }
 

@@ -188,10 +188,10 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 		check_name_process(holder, who, sizeof(who));
 	snprintf(reason, sizeof(reason),
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
-	if (can_relay(own) && c->parted)
-		c->refusals = c->parted;
+	if (can_relay(own) && c->split_conns)
+		c->refusals = c->split_conns;
 	refuse(c, own, inode, reason, can_relay(own) ? CHECK_FOLLOW : REMEDY);
-	if (c->refusals == c->parted)
+	if (c->refusals == c->split_conns)
 		check_set_peer_name(c, who);
 	c->refusals = refusals;
 }
@@ -205,12 +205,12 @@ static void refuse_undelivered(struct check *c, const struct peer *own, ino_t in
 		follow(c->follow, own);
 		return;
 	}
-	if (can_relay(own) && c->parted)
-		c->refusals = c->parted;
+	if (can_relay(own) && c->split_conns)
+		c->refusals = c->split_conns;
 	refuse(c, own, inode,
 	       "the peer has closed this connection, but some of its data has not been delivered yet",
 	       "try again after the program has read the data");
-	if (c->refusals == c->parted)
+	if (c->refusals == c->split_conns)
 		check_set_peer_name(c, "a program that has closed its end");
 	c->refusals = refusals;
 }

@@ -35,6 +35,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/kernel/unix_name.h"
@@ -76,8 +77,7 @@ static bool is_listed(const struct files *fs, const char *path, bool grows, bool
 {
 	json_t *there = json_object_get(fs->list, path);
 
-	return there && (log || (!json_object_get(there, "log") &&
-				 (!grows || json_is_true(json_object_get(there, "grows")))));
+	return there && (log || (!json_object_get(there, "log") && (!grows || field_true(there, "grows"))));
 }
 
 static void set_owner(const struct files *fs, json_t *file, const struct stat *st)
@@ -590,7 +590,7 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 {
 	char dir[PATH_MAX], other[NAME_MAX + 1];
 
-	if (!json_is_true(json_object_get(file, "grows")) || json_object_get(file, "log") || *path != '/')
+	if (!field_true(file, "grows") || json_object_get(file, "log") || *path != '/')
 		return;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
 	if (has_database(fs, dir))

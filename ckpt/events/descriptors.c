@@ -25,6 +25,7 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 
 #define NS_PER_S	  1000000000LL
 #define TFD_IOC_SET_TICKS _IOW('T', 0, uint64_t) /* <linux/timerfd.h> conflicts with <sys/timerfd.h> */
@@ -240,10 +241,10 @@ static int load_one(void *arg, struct rpc_reader entry, const struct ckpt_fd *f,
 	if (err || !file)
 		return err;
 	if (part(entry, ENTRY_TIMER).at)
-		return load_deadline(part(entry, ENTRY_TIMER), fd, saved_int(file, "deadline"));
+		return load_deadline(part(entry, ENTRY_TIMER), fd, field_int(file, "deadline"));
 	if (part(entry, ENTRY_INOTIFY).at)
 		return inotify_overflow(fd, l->dir);
-	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)saved_int(file, "count")) < 0
+	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)field_int(file, "count")) < 0
 		       ? -errno
 		       : 0;
 }

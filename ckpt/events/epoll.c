@@ -18,6 +18,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define EDGES_MAX 256 /* each entry adds four system calls to the downtime */
 
@@ -83,7 +84,7 @@ static uint32_t received(const struct rpc_field *f, json_t *edges)
 {
 	char key[16];
 
-	return edges && is_edge_triggered(f) ? (uint32_t)saved_int(edges, key_of(f, key)) & EPOLL_READY_MASK
+	return edges && is_edge_triggered(f) ? (uint32_t)field_int(edges, key_of(f, key)) & EPOLL_READY_MASK
 					     : 0;
 }
 

@@ -23,6 +23,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define UNLINKED_NAME ".netssi-unlinked-"
 #define KEY_MAX	      64
@@ -68,7 +69,7 @@ static int send_all(mqd_t queue, json_t *messages)
 
 		if (!text)
 			return -EPROTO;
-		if (mq_send(queue, (char *)text, len, (unsigned int)saved_int(message, "priority")) < 0)
+		if (mq_send(queue, (char *)text, len, (unsigned int)field_int(message, "priority")) < 0)
 			return -errno;
 	}
 	return 0;
@@ -135,7 +136,7 @@ int mqueues_save(json_t *saved)
 
 	json_object_foreach(open_queues, inode, q)
 	{
-		int queue = (int)saved_int(q, "fd");
+		int queue = (int)field_int(q, "fd");
 		char name[KEY_MAX];
 		struct stat st;
 
@@ -167,8 +168,8 @@ static enum entry_field describe_queue(void *by_key, struct rpc_reader entry, FI
 	if (!q || !name_of(q, name))
 		return ENTRY_NONE;
 	/* CRIU drops the first character, which is normally a slash. */
-	snprintf(path, sizeof(path), "?" MQUEUE_PREFIX "%ld:%ld:%o:%s", (long)saved_int(q, "capacity"),
-		 (long)saved_int(q, "size"), (unsigned int)saved_int(q, "mode"), name);
+	snprintf(path, sizeof(path), "?" MQUEUE_PREFIX "%ld:%ld:%o:%s", (long)field_int(q, "capacity"),
+		 (long)field_int(q, "size"), (unsigned int)field_int(q, "mode"), name);
 	more = (struct criu_rpc){0};
 	rpc_put_text(&more, FILE_NAME, path);
 	rpc_put_int(&more, FILE_EXTERNAL, 0);
@@ -183,8 +184,7 @@ int mqueues_patch(int dir, json_t *saved)
 	int err;
 
 	for (size_t i = 0; i < json_array_size(all); i++)
-		json_object_set(by_key, json_string_value(json_object_get(json_array_get(all, i), "key")),
-				json_array_get(all, i));
+		json_object_set(by_key, field_string(json_array_get(all, i), "key"), json_array_get(all, i));
 	err = json_object_size(by_key) ? criu_files_rewrite(dir, describe_queue, by_key) : 0;
 	json_decref(by_key);
 	return err;
@@ -192,16 +192,16 @@ int mqueues_patch(int dir, json_t *saved)
 
 static int load_queue(json_t *q)
 {
-	struct mq_attr attr = {.mq_maxmsg = saved_int(q, "capacity"), .mq_msgsize = saved_int(q, "size")};
+	struct mq_attr attr = {.mq_maxmsg = field_int(q, "capacity"), .mq_msgsize = field_int(q, "size")};
 	char name[NAME_MAX + 2];
 	_close_ int queue = -1;
 
 	if (!name_of(q, name))
 		return -EPROTO;
 	queue = mq_open(name, O_WRONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0, &attr);
-	if (queue < 0 || fchown(queue, (uid_t)saved_int(q, "uid"), (gid_t)saved_int(q, "gid")) < 0 ||
-	    fchmod(queue, (mode_t)saved_int(q, "mode")) < 0 ||
-	    (json_is_true(json_object_get(q, "unlinked")) && mq_unlink(name) < 0))
+	if (queue < 0 || fchown(queue, (uid_t)field_int(q, "uid"), (gid_t)field_int(q, "gid")) < 0 ||
+	    fchmod(queue, (mode_t)field_int(q, "mode")) < 0 ||
+	    (field_true(q, "unlinked") && mq_unlink(name) < 0))
 		return -errno;
 	return send_all(queue, json_object_get(q, "messages"));
 }

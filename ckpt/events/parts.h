@@ -73,7 +73,6 @@ int sysv_load(json_t *saved);
 void saved_append(json_t *saved, const char *key, json_t *item);
 /* Makes CRIU dump the file as an external one. Returns the key, which `external` owns. */
 json_t *saved_external_key(const struct ckpt_fd *f, json_t *external);
-int64_t saved_int(const json_t *object, const char *key);
 json_t *saved_from_bytes(const void *data, size_t len);
 /* The caller frees the result. Returns NULL if `text` is invalid. */
 unsigned char *saved_to_bytes(const json_t *text, size_t *len);

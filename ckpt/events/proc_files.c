@@ -20,6 +20,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define PROC	      "/proc/"
 #define FILE_POSITION 3 /* of enum file_field */
@@ -108,11 +109,11 @@ static int put_list(FILE *out, const void *all)
 {
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		json_t *saved = json_array_get(all, i);
-		const char *path = json_string_value(json_object_get(saved, "path"));
-		struct proc_file file = {.pid = (int32_t)saved_int(saved, "pid"),
-					 .fd = (int32_t)saved_int(saved, "fd"),
-					 .flags = (int32_t)saved_int(saved, "flags"),
-					 .position = saved_int(saved, "position")};
+		const char *path = field_string(saved, "path");
+		struct proc_file file = {.pid = (int32_t)field_int(saved, "pid"),
+					 .fd = (int32_t)field_int(saved, "fd"),
+					 .flags = (int32_t)field_int(saved, "flags"),
+					 .position = field_int(saved, "position")};
 
 		if (!path || strlen(path) >= sizeof(file.path))
 			return -EPROTO;
@@ -134,8 +135,7 @@ int proc_files_patch(int dir, json_t *saved)
 	by_key = json_object();
 	json_array_foreach(all, i, file)
 	{
-		json_object_set(by_key, json_string_value(json_object_get(file, "key")),
-				json_object_get(file, "proc"));
+		json_object_set(by_key, field_string(file, "key"), json_object_get(file, "proc"));
 	}
 	err = criu_files_rewrite(dir, put_directory, by_key)
 		      ?: criu_image_replace(dir, PROC_FILES_FILE, put_list, all);

@@ -22,6 +22,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 
 #define PTMX	      makedev(5, 2)
 #define SLAVE_MAJOR   136
@@ -244,8 +245,8 @@ static bool is_empty(json_t *data)
 /* Replaces the contents of the terminal that `data` names. */
 static int refill(json_t *data)
 {
-	const struct ckpt_fd f = {.pid = nested_pid_outer((pid_t)saved_int(data, "pid")),
-				  .fd = (int)saved_int(data, "fd")};
+	const struct ckpt_fd f = {.pid = nested_pid_outer((pid_t)field_int(data, "pid")),
+				  .fd = (int)field_int(data, "fd")};
 	_close_ int master = fds_get(&f), slave = master < 0 ? -1 : open_slave(master);
 
 	if (slave < 0)

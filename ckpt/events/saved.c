@@ -16,11 +16,6 @@ void saved_append(json_t *saved, const char *key, json_t *item)
 	json_array_append_new(json_object_get(saved, key), item);
 }
 
-int64_t saved_int(const json_t *object, const char *key)
-{
-	return json_integer_value(json_object_get(object, key));
-}
-
 json_t *saved_from_bytes(const void *data, size_t len)
 {
 	_free_ char *text = malloc(2 * len + 1);

@@ -15,6 +15,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/json_fields.h"
 
 #ifndef AT_HANDLE_FID
 #define AT_HANDLE_FID AT_REMOVEDIR
@@ -58,7 +59,7 @@ bool created_key_of(char key[CREATED_KEY_SIZE], int fd)
 
 bool created_is_listed(json_t *paths, const char *path, int fd)
 {
-	const char *listed = json_string_value(json_object_get(paths, path));
+	const char *listed = field_string(paths, path);
 	char key[CREATED_KEY_SIZE];
 
 	return listed && created_key_of(key, fd) && strcmp(key, listed) == 0;
@@ -141,9 +142,9 @@ struct created created_read(const pid_t *pids)
 		sock = fds_get(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
 	answer = ask(created_shared ? CREATED_REQUEST_FD : sock);
 	if (answer)
-		c = (struct created){json_integer_value(json_object_get(answer, "since")),
+		c = (struct created){field_int(answer, "since"),
 				     json_incref(json_object_get(answer, "paths")),
-				     json_is_true(json_object_get(answer, "incomplete"))};
+				     field_true(answer, "incomplete")};
 	json_decref(answer);
 	return c;
 }

@@ -28,6 +28,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
 #define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
@@ -118,7 +119,7 @@ static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_M
 		dir = path_by_handle(r, h, found) ? found : NULL;
 	} else {
 		created_key(key, &info->fsid, h);
-		dir = json_string_value(json_object_get(list.dirs, key));
+		dir = field_string(list.dirs, key);
 	}
 	return dir && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
 }
@@ -133,7 +134,7 @@ static size_t list_size(void)
 /* Only one key is current for each path, so list.paths bounds list.dirs. */
 static bool is_current_directory(const char *key, const char *path)
 {
-	const char *listed = json_string_value(json_object_get(list.paths, path));
+	const char *listed = field_string(list.paths, path);
 
 	for (const struct root *r = roots; r < ROOTS_END; r++)
 		if (strcmp(path, r->path) == 0)

@@ -20,6 +20,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/json_fields.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
 #define REMEDY                                                                                         \
@@ -108,7 +109,7 @@ int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX])
 
 	if (pids && *pids && poll(&changed, 1, 0) > 0)
 		compare_mounts(&c, *pids);
-	at = json_string_value(json_object_get(json_array_get(c.refusals, 0), "path"));
+	at = field_string(json_array_get(c.refusals, 0), "path");
 	if (at)
 		snprintf(error, CKPT_ERROR_MAX, "%.900s: " OWN_MOUNT, at);
 	json_decref(c.refusals);

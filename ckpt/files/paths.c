@@ -28,6 +28,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/root.h"
 
@@ -321,7 +322,7 @@ static void remap_runtime_files(struct names *names)
 static void remap_program_files(struct names *names, json_t *program)
 {
 	for (struct name *n = names->list; program && n < names->list + names->n; n++) {
-		const char *path = n->text ? json_string_value(json_object_get(program, n->text)) : NULL;
+		const char *path = n->text ? field_string(program, n->text) : NULL;
 		char *text = path ? strdup(path) : NULL;
 
 		if (!text)

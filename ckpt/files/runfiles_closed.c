@@ -11,6 +11,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
 #define FILES_MAX 4096 /* each adds about 0.1 ms to the downtime */
@@ -60,7 +61,7 @@ static bool is_own_user(json_t *known, const pid_t *pids, uid_t owner)
 
 	snprintf(key, sizeof(key), "%u", owner);
 	if (json_object_get(known, key))
-		return json_is_true(json_object_get(known, key));
+		return field_true(known, key);
 	for (; pids && *pids && !own; pids++) {
 		int64_t user = procfs_status(*pids, "Uid", 0, -1);
 

@@ -13,6 +13,7 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 
 /* Returns 0 if the process has exited. */
 static ino_t pid_namespace(pid_t pid)
@@ -54,8 +55,7 @@ static void check_outside_user(void *arg, const struct ckpt_file *f)
 	json_t *file = runfiles_place(f->name) ? json_object_get(arg, f->name) : NULL;
 	const struct ckpt_fd fd = {.pid = f->pid, .fd = f->fd};
 
-	if (!json_object_get(file, "made") ||
-	    (ino_t)json_integer_value(json_object_get(file, "inode")) != f->st.st_ino ||
+	if (!json_object_get(file, "made") || (ino_t)field_int(file, "inode") != f->st.st_ino ||
 	    (f->fd >= 0 && fds_mode(&fd) == O_RDONLY))
 		return;
 	json_object_del(file, "made");

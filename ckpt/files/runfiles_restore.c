@@ -27,6 +27,7 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/proto/streams.h"
 
@@ -59,15 +60,15 @@ static bool read_how(json_t *o, struct how *h)
 	json_t *whose = json_is_array(o) ? json_array_get(o, 4) : json_object_get(o, "above");
 
 	*h = (struct how){.text = json_string_value(json_array_get(o, 3)),
-			  .link = json_string_value(json_object_get(o, "link")),
-			  .closed = json_is_true(json_object_get(o, "closed")),
+			  .link = field_string(o, "link"),
+			  .closed = field_true(o, "closed"),
 			  .mode = json_object_get(o, "link") ? S_IFLNK : 0,
-			  .numbered = json_is_true(json_object_get(o, "numbered")),
-			  .inode = json_integer_value(json_object_get(o, "inode")),
-			  .born = json_integer_value(json_object_get(o, "born")),
-			  .at = json_integer_value(json_object_get(o, "at")),
-			  .size = json_integer_value(json_object_get(o, "size")),
-			  .written = json_integer_value(json_object_get(o, "written"))};
+			  .numbered = field_true(o, "numbered"),
+			  .inode = field_int(o, "inode"),
+			  .born = field_int(o, "born"),
+			  .at = field_int(o, "at"),
+			  .size = field_int(o, "size"),
+			  .written = field_int(o, "written")};
 	h->whose = (uid_t)json_integer_value(whose);
 	h->anywhere = !h->whose;
 	return json_is_array(o) ? json_unpack(o, "[iii]", &h->mode, &h->uid, &h->gid) == 0
@@ -451,10 +452,8 @@ static bool stays_at_home(int images, json_t *o)
 {
 	char name[32];
 
-	snprintf(name, sizeof(name), STREAMS_PIPE,
-		 (unsigned int)json_integer_value(json_object_get(o, "inode")));
-	return S_ISFIFO(json_integer_value(json_object_get(o, "mode"))) &&
-	       faccessat(images, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+	snprintf(name, sizeof(name), STREAMS_PIPE, (unsigned int)field_int(o, "inode"));
+	return S_ISFIFO(field_int(o, "mode")) && faccessat(images, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
 static int make_one(struct making *m, const char *name, json_t *o)
@@ -614,8 +613,7 @@ void ckpt_runfiles_leave(const char *images)
 		o = json_object_get(went, name);
 		if (json_object_get(o, "inode") && !json_object_get(o, "keep") && !is_used(name) &&
 		    !stays_at_home(dir, o))
-			made_files_remove(name, (ino_t)json_integer_value(json_object_get(o, "inode")),
-					  false);
+			made_files_remove(name, (ino_t)field_int(o, "inode"), false);
 	}
 	json_decref(names);
 	json_decref(went);

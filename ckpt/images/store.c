@@ -21,6 +21,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/manifest.h"
 #include "userland/lib/util/safe_path.h"
@@ -301,7 +302,7 @@ static bool belongs_to_app(const char *dir, unsigned int n, const char *app)
 
 	snprintf(path, sizeof(path), "%s/%u/" CKPT_MANIFEST, dir, n);
 	manifest = json_load_file(path, 0, NULL);
-	is = strcmp(json_string_value(json_object_get(manifest, "app")) ?: "", app) == 0;
+	is = strcmp(field_text(manifest, "app"), app) == 0;
 	json_decref(manifest);
 	return is;
 }
@@ -425,8 +426,8 @@ static int load_images(json_t *images, int from, int to, const char *of, uint64_
 				    of);
 		if (err)
 			return fail(error, err, "%.200s%s: %s", name, of, strerror(-err));
-		if ((json_int_t)size != json_integer_value(json_object_get(image, "size")) ||
-		    (json_int_t)crc != json_integer_value(json_object_get(image, "crc")))
+		if ((json_int_t)size != field_int(image, "size") ||
+		    (json_int_t)crc != field_int(image, "crc"))
 			return fail(error, -EBADMSG,
 				    "the checkpoint is damaged: %.200s%s has the wrong size or checksum",
 				    name, of);
@@ -472,7 +473,7 @@ int ckpt_load(const char *from, const char *dir, unsigned int *rounds, uint64_t 
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, from);
 	manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
 	list = json_object_get(manifest, "rounds");
-	format = json_integer_value(json_object_get(manifest, "netssi"));
+	format = field_int(manifest, "netssi");
 	if (format < 1 || format > CKPT_FORMAT || !json_object_size(json_object_get(manifest, "images")))
 		err = fail(error, -EBADMSG, "%s is not a checkpoint that this version of netssi can read",
 			   from);

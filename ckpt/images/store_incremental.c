@@ -15,6 +15,7 @@
 #include "ckpt/images/checkpoints.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
+#include "userland/lib/util/json_fields.h"
 
 #define ROUNDS_MAX 48 /* each version adds two iterations */
 
@@ -31,7 +32,7 @@ static json_int_t bytes_of(json_t *images)
 	json_t *image;
 	json_int_t bytes = 0;
 
-	json_object_foreach(images, name, image) bytes += json_integer_value(json_object_get(image, "size"));
+	json_object_foreach(images, name, image) bytes += field_int(image, "size");
 	return bytes;
 }
 
@@ -87,7 +88,7 @@ static int link_images(const char *from, const char *to, json_t *images)
 		snprintf(here, sizeof(here), "%s/%.200s", to, name);
 		if (link(there, here) < 0 || lstat(here, &st) < 0)
 			return -errno;
-		if (st.st_size != json_integer_value(json_object_get(image, "size")))
+		if (st.st_size != field_int(image, "size"))
 			return -EBADMSG;
 	}
 	return 0;

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 
 #define MAX_ENTRIES 64
@@ -17,8 +18,8 @@ static bool is_listed(json_t *list, const char *path, const char *reason)
 
 	json_array_foreach(list, i, r)
 	{
-		if (strcmp(json_string_value(json_object_get(r, "path")), path) == 0 &&
-		    strcmp(json_string_value(json_object_get(r, "reason")), reason) == 0)
+		if (strcmp(field_string(r, "path"), path) == 0 &&
+		    strcmp(field_string(r, "reason"), reason) == 0)
 			return true;
 	}
 	return false;

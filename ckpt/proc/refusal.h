@@ -43,7 +43,7 @@ struct check {
 	 * Refusals that do not apply if ssi-streams can proxy the other end. If NULL, they go to
 	 * `refusals`.
 	 */
-	json_t *parted;
+	json_t *split_conns;
 	/* Loopback TCP connections that will be relayed (loopback.h). If NULL, they are refused. */
 	json_t *follow;
 };

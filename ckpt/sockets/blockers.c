@@ -129,7 +129,7 @@ static void note_unread(struct check *c, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
-	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->parted)
+	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->split_conns)
 		check_note_fd(c, f,
 			      "unread datagrams from outside the application lose their sender's address",
 			      "migrate after the program has read them, or run `netctl set streams auto`");
@@ -206,7 +206,7 @@ static void add_socket(void *arg, const struct open_socket *s)
 
 void check_socket_state(struct check *c)
 {
-	struct listing l = {.all.relayed = c->parted};
+	struct listing l = {.all.relayed = c->split_conns};
 
 	if (!open_sockets_prepare()) {
 		check_refuse(c, 0, -1, "", "the application's sockets cannot be examined",

@@ -21,6 +21,7 @@
 #include "ckpt/sockets/socket_checks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/interface.h"
+#include "userland/lib/util/json_fields.h"
 
 #define GROUPS_FILE "groups"
 #define GROUPS_MAX  256
@@ -206,7 +207,7 @@ static int join(int fd, json_t *g)
 {
 	struct group_source_req source = {.gsr_interface = interface_find(json_object_get(g, "on"))};
 	struct group_req all = {.gr_interface = source.gsr_interface};
-	bool only = json_is_true(json_object_get(g, "only"));
+	bool only = field_true(g, "only");
 	json_t *text;
 	int err = 0;
 	size_t i;
@@ -247,8 +248,8 @@ int groups_load(const pid_t *pids, const char *dir)
 	all = json_load_file(path, 0, NULL);
 	json_array_foreach(all, i, g)
 	{
-		struct ckpt_fd f = {.pid = to_host_pid(pids, json_integer_value(json_object_get(g, "pid"))),
-				    .fd = (int)json_integer_value(json_object_get(g, "fd"))};
+		struct ckpt_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),
+				    .fd = (int)field_int(g, "fd")};
 		_close_ int fd = f.pid ? fds_get(&f) : -1;
 		int failed = fd < 0 ? 0 : join(fd, g);
 

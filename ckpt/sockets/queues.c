@@ -249,11 +249,11 @@ static void read_negotiated(struct queued *q, int fd, const struct tcp_info *inf
 	static const struct {
 		unsigned int info;
 		uint8_t flag;
-	} options[] = {{TCPI_OPT_WSCALE, DIP_EMBRYO_WSCALE},
-		       {TCPI_OPT_SACK, DIP_EMBRYO_SACK},
-		       {TCPI_OPT_TIMESTAMPS, DIP_EMBRYO_TIMES},
-		       {TCPI_OPT_ECN, DIP_EMBRYO_ECN},
-		       {TCPI_OPT_USEC_TS, DIP_EMBRYO_USEC}};
+	} options[] = {{TCPI_OPT_WSCALE, DIP_PENDING_WSCALE},
+		       {TCPI_OPT_SACK, DIP_PENDING_SACK},
+		       {TCPI_OPT_TIMESTAMPS, DIP_PENDING_TIMES},
+		       {TCPI_OPT_ECN, DIP_PENDING_ECN},
+		       {TCPI_OPT_USEC_TS, DIP_PENDING_USEC}};
 
 	struct tcp_repair_window window = {0};
 	socklen_t len = sizeof(window);

@@ -13,6 +13,7 @@
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/loaders/task_state.h"
+#include "userland/lib/util/json_fields.h"
 
 #define UNREADABLE "cannot read the attributes of the threads with BPF"
 #define NEEDS_BPF  "use Linux 6.1 or later with BTF, and without lockdown=confidentiality"
@@ -175,8 +176,8 @@ static int refuse_late(const pid_t *pids, const struct tasks *all, char error[CK
 	tasks_check(&c, all);
 	first = json_array_get(c.refusals, 0);
 	if (first)
-		snprintf(error, CKPT_ERROR_MAX, "%s: %s", json_string_value(json_object_get(first, "reason")),
-			 json_string_value(json_object_get(first, "remedy")));
+		snprintf(error, CKPT_ERROR_MAX, "%s: %s", field_string(first, "reason"),
+			 field_string(first, "remedy"));
 	json_decref(c.refusals);
 	return first ? -EPERM : 0;
 }

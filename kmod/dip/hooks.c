@@ -7,7 +7,7 @@
 #include <linux/netdevice.h>
 
 #include "account.h"
-#include "embryo.h"
+#include "pending_conn.h"
 #include "fragments.h"
 #include "hooks.h"
 #include "links.h"
@@ -66,7 +66,7 @@ static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result 
 static unsigned int deliver_local(struct dip_packet *p)
 {
 	p->skb->pkt_type = PACKET_HOST;
-	return unlikely(READ_ONCE(*p->maps->expects)) ? dip_embryo(p) : NF_ACCEPT;
+	return unlikely(READ_ONCE(*p->maps->expects)) ? dip_pending_conn(p) : NF_ACCEPT;
 }
 
 /* Handle a marked packet, which was steered when it was queued or sent. Only the lease is checked again. */

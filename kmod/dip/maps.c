@@ -27,9 +27,9 @@ static const struct shape shapes[SSI_DIP_A_MAX + 1] = {
 	[SSI_DIP_A_PORT_STATS] = {"dip_port_stats", BPF_MAP_TYPE_PERCPU_HASH, sizeof(u32),
 				  sizeof(struct dip_port_stats), ANY},
 	[SSI_DIP_A_ASKED] = {"dip_asked", BPF_MAP_TYPE_LRU_HASH, sizeof(u64), sizeof(u64), ANY},
-	[SSI_DIP_A_EMBRYOS] = {"dip_embryos", BPF_MAP_TYPE_HASH, sizeof(struct dip_embryo_key),
-			       sizeof(struct dip_embryo), ANY},
-	[SSI_DIP_A_EXPECTS] = TABLE("the dip_embryos flag", ANY),
+	[SSI_DIP_A_PENDING] = {"dip_pending", BPF_MAP_TYPE_HASH, sizeof(struct dip_pending_key),
+			       sizeof(struct dip_pending_conn), ANY},
+	[SSI_DIP_A_EXPECTS] = TABLE("the dip_pending flag", ANY),
 };
 
 /*

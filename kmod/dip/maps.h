@@ -17,7 +17,7 @@ struct dip_maps {
 	struct dip_tables tables;
 	struct dip_stats __percpu *stats[DIP_STATS];
 	const struct dip_wants *wants;
-	const u32 *expects;			/* non-zero if dip_embryos may have entries */
+	const u32 *expects;			/* non-zero if dip_pending may have entries */
 	struct bpf_map *map[SSI_DIP_A_MAX + 1]; /* indexed by attribute; a reference to each is held */
 };
 

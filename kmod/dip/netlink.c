@@ -3,7 +3,7 @@
 #include <linux/rtnetlink.h>
 #include <net/genetlink.h>
 
-#include "embryo.h"
+#include "pending_conn.h"
 #include "links.h"
 #include "netlink.h"
 
@@ -55,7 +55,7 @@ static int cmd_attach(struct sk_buff *skb, struct genl_info *info)
 		return -EINVAL;
 	msg = genlmsg_new(nla_total_size(0), GFP_KERNEL);
 	hdr = msg ? genlmsg_iput(msg, info) : NULL;
-	if (hdr && !(DIP_EMBRYOS_BEGIN && nla_put_flag(msg, SSI_DIP_A_EMBRYOS_BEGIN)))
+	if (hdr && !(DIP_PENDING_BEGIN && nla_put_flag(msg, SSI_DIP_A_PENDING_BEGIN)))
 		err = attach(info);
 	if (err) {
 		nlmsg_free(msg);

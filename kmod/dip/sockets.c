@@ -2,7 +2,7 @@
 #include <net/tcp.h>
 
 #include "../compat/lookup.h"
-#include "embryo.h"
+#include "pending_conn.h"
 #include "sockets.h"
 
 #define ASK_NS NSEC_PER_SEC
@@ -86,7 +86,7 @@ struct dip_result dip_look_own(const struct dip_packet *p, struct dip_result r)
 	enum dip_found found = sk ? classify_socket(&p->flow, th, sk) : DIP_FOUND_NONE;
 
 	dip_socket_put(sk, counted);
-	if (found == DIP_FOUND_NONE && dip_embryo_is_confirmed(p))
+	if (found == DIP_FOUND_NONE && dip_pending_is_confirmed(p))
 		found = DIP_FOUND_CONN;
 	return dip_group_found(r, is_syn(th), found);
 }

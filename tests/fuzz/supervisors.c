@@ -18,7 +18,7 @@ static void on_hello(void *arg, struct supervisor *k)
 static void on_event(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event)
 {
 	fuzz_check(json_is_object(supervisor_hello(k)));
-	fuzz_check(*event_names[what] || what == SUPERVISOR_SAYS_UNKNOWN);
+	fuzz_check(*event_names[what] || what == SUPERVISOR_EVENT_UNKNOWN);
 }
 
 static void on_gone(void *arg, struct supervisor *k)

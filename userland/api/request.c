@@ -19,6 +19,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 
 #define EVENTS_AT_ONCE 16
 
@@ -188,12 +189,11 @@ static int status_of(json_int_t code)
 
 static void request_answered(struct request *r, json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
-	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
+	const char *error = field_string(answer, "error");
+	const char *remedy = field_string(answer, "remedy");
 
 	if (error) {
-		request_fail(r, status_of(json_integer_value(json_object_get(answer, "code"))), error,
-			     remedy ? remedy : "");
+		request_fail(r, status_of(field_int(answer, "code")), error, remedy ? remedy : "");
 		return;
 	}
 	r->result->objects = take_ptr(r->parts);

@@ -37,8 +37,6 @@ __attribute__((format(printf, 3, 4))) int fail(struct diagnosis d, int code, con
 #define fail_memory(d) fail(d, DRMAA_ERRNO_NO_MEMORY, "out of memory")
 /* Returns a list of any of the three types, or NULL if out of memory. Steals the array `strings`. */
 void *list_new(json_t *strings);
-/* Returns "" if the member is not a string. */
-const char *text_of(json_t *object, const char *key);
 
 /* Submits the job `id` and returns once it is in the queue. `index` is its number in a bulk job, or 0. */
 int spawn_job(json_t *attributes, const char *id, int index, pid_t *pid, struct diagnosis d);

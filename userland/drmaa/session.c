@@ -18,6 +18,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 
 #define POLL_US	      50000
 #define POLL_JOB_US   100 /* added for each job that a wait for any job polls */
@@ -124,7 +125,7 @@ static int ask_netd(const char *cmd, json_t *args, json_t **result, int refused,
 		err = fail(d, DRMAA_ERRNO_DRM_COMMUNICATION_FAILURE,
 			   "cannot reach netd: %s; see: systemctl status netd", strerror(-err));
 	else if (json_object_get(answer, "error"))
-		err = fail(d, refused, "%s; %s", text_of(answer, "error"), text_of(answer, "remedy"));
+		err = fail(d, refused, "%s; %s", field_text(answer, "error"), field_text(answer, "remedy"));
 	else if (result)
 		*result = json_incref(json_object_get(answer, "result"));
 	json_decref(args);
@@ -162,8 +163,8 @@ static int get_state(const char *id, int *state, struct diagnosis d)
 	/* A netd of release 0.2 lists all jobs. */
 	json_array_foreach(list, i, entry)
 	{
-		if (!strcmp(text_of(entry, "job"), id))
-			*state = listed_state(text_of(entry, "state"));
+		if (!strcmp(field_text(entry, "job"), id))
+			*state = listed_state(field_text(entry, "state"));
 	}
 	json_decref(list);
 	return err ?: *state == DRMAA_PS_UNDETERMINED ? fail_unknown(id, d) : 0;
@@ -207,7 +208,7 @@ int drmaa_exit(char *error, size_t error_len)
 /* The ID is the job's name in the cluster. */
 static void choose_id(struct job *j)
 {
-	const char *name = text_of(j->attributes, DRMAA_JOB_NAME);
+	const char *name = field_text(j->attributes, DRMAA_JOB_NAME);
 	size_t len = strspn(name, NAME_CHARS);
 	unsigned long long random = 0;
 
@@ -241,13 +242,13 @@ static int submit(const drmaa_job_template_t *jt, int index, struct diagnosis d)
 	jobs = j;
 	n_jobs++;
 	choose_id(j);
-	if (!*text_of(j->attributes, DRMAA_WD))
+	if (!*field_text(j->attributes, DRMAA_WD))
 		json_object_set_new(j->attributes, DRMAA_WD, json_string_nocheck(cwd ?: "."));
 	if (!tsearch(j, &by_id, compare_ids))
 		err = fail_memory(d);
-	else if (!*text_of(j->attributes, DRMAA_REMOTE_COMMAND))
+	else if (!*field_text(j->attributes, DRMAA_REMOTE_COMMAND))
 		err = fail(d, DRMAA_ERRNO_DENIED_BY_DRM, "the job has no command; set " DRMAA_REMOTE_COMMAND);
-	else if (strcmp(text_of(j->attributes, DRMAA_JS_STATE), DRMAA_SUBMISSION_STATE_HOLD))
+	else if (strcmp(field_text(j->attributes, DRMAA_JS_STATE), DRMAA_SUBMISSION_STATE_HOLD))
 		err = release(j, d);
 	if (err)
 		dispose(j);

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
 /* The child's fds. ssi-run --queued replaces stderr with FD_ERROR once the job is in the queue. */
@@ -95,7 +96,7 @@ static int open_safely(const struct spawn *s, char *path, const char *suffix)
 /* The attribute has the form [HOST]:PATH. */
 static int open_file(struct spawn *s, int which, const char *attribute, const char *suffix)
 {
-	const char *value = text_of(s->attributes, attribute), *colon = value + strcspn(value, ":/");
+	const char *value = field_text(s->attributes, attribute), *colon = value + strcspn(value, ":/");
 	_free_ char *path = expand(s, *colon == ':' ? colon + 1 : value);
 	_free_ char *full = NULL;
 	int fd;
@@ -112,7 +113,7 @@ static int open_directory(struct spawn *s)
 {
 	int fd;
 
-	s->dir = expand(s, text_of(s->attributes, DRMAA_WD));
+	s->dir = expand(s, field_text(s->attributes, DRMAA_WD));
 	if (!s->dir)
 		return fail_memory(s->d);
 	fd = safe_path_open(s->dir, false);
@@ -126,7 +127,7 @@ static int open_files(struct spawn *s)
 
 	err = err ?: open_file(s, FD_INPUT, DRMAA_INPUT_PATH, NULL);
 	err = err ?: open_file(s, FD_OUTPUT, DRMAA_OUTPUT_PATH, "out");
-	if (err || strcmp(text_of(s->attributes, DRMAA_JOIN_FILES), "y"))
+	if (err || strcmp(field_text(s->attributes, DRMAA_JOIN_FILES), "y"))
 		return err ?: open_file(s, FD_ERROR, DRMAA_ERROR_PATH, "err");
 	return keep_fd(s, FD_ERROR, fcntl(s->fds[FD_OUTPUT], F_DUPFD_CLOEXEC, 0), "the output file");
 }
@@ -141,7 +142,7 @@ static void add_word(json_t *words, const char *word)
 /* Joins each value to its option, so that ssi-run cannot mistake a word for the command. */
 static int add_native(const struct spawn *s, json_t *words)
 {
-	_free_ char *copy = strdup(text_of(s->attributes, DRMAA_NATIVE_SPECIFICATION));
+	_free_ char *copy = strdup(field_text(s->attributes, DRMAA_NATIVE_SPECIFICATION));
 	char *rest, *next;
 
 	if (!copy)
@@ -175,7 +176,7 @@ static int add_arguments(const struct spawn *s, json_t *words)
 	err = add_native(s, words);
 	json_array_append_new(words, json_sprintf("--name=%s", s->id));
 	add_word(words, "--");
-	add_word(words, text_of(s->attributes, DRMAA_REMOTE_COMMAND));
+	add_word(words, field_text(s->attributes, DRMAA_REMOTE_COMMAND));
 	json_array_extend(words, json_object_get(s->attributes, DRMAA_V_ARGV));
 	return err;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
 
 int fail(struct diagnosis d, int code, const char *fmt, ...)
@@ -20,11 +21,6 @@ int fail(struct diagnosis d, int code, const char *fmt, ...)
 		vsnprintf(d.text, d.len, fmt, ap);
 	va_end(ap);
 	return code;
-}
-
-const char *text_of(json_t *object, const char *key)
-{
-	return json_string_value(json_object_get(object, key)) ?: "";
 }
 
 static int put_text(char *to, size_t len, const char *text, struct diagnosis d)
@@ -185,7 +181,7 @@ int drmaa_get_attribute(drmaa_job_template_t *jt, const char *name, char *value,
 			size_t error_len)
 {
 	return check_name(scalars, jt, name, value, DIAGNOSIS)
-		       ?: put_text(value, len, text_of(jt->attributes, name), DIAGNOSIS);
+		       ?: put_text(value, len, field_text(jt->attributes, name), DIAGNOSIS);
 }
 
 int drmaa_set_vector_attribute(drmaa_job_template_t *jt, const char *name, const char *value[], char *error,

@@ -149,15 +149,9 @@ static int conf_check(const struct netd_conf *c, const char *path)
 	return 0;
 }
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 int conf_read(struct netd_conf *c, const char *path)
 {
-	_cleanup_(close_file) FILE *f = NULL;
+	_fclose_ FILE *f = NULL;
 	_free_ char *line = NULL;
 	const char *why;
 	size_t size = 0;

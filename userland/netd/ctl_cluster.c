@@ -13,6 +13,7 @@
 #include "ctl_cluster.h"
 #include "netd.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/source_reserved.h"
@@ -528,8 +529,7 @@ static void fill_gaps(json_t *ours, json_t *theirs)
 	{
 		json_array_foreach(theirs, k, b)
 		{
-			if (json_integer_value(json_object_get(a, "id")) !=
-			    json_integer_value(json_object_get(b, "id")))
+			if (field_int(a, "id") != field_int(b, "id"))
 				continue;
 			json_object_foreach(a, key, value) if (json_is_null(value) && json_object_get(b, key))
 				json_object_set(a, key, json_object_get(b, key));

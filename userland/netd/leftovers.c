@@ -140,17 +140,10 @@ static void remove_tables(void)
 	report(err, "the pinned BPF maps and programs in " NETD_BPF_DIR);
 }
 
-/* ---- cgroups ---- */
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 /* Removes only empty cgroups. A running application keeps its cgroup. */
 static void remove_cgroup(const char *dir, int depth)
 {
-	_cleanup_(close_dir) DIR *d = opendir(dir);
+	_closedir_ DIR *d = opendir(dir);
 	struct dirent *e;
 	char sub[PATH_MAX];
 
@@ -237,7 +230,7 @@ static void remove_modules(void)
 /* Migration images use up memory (tmpfs), and stale sockets would be mistaken for supervisors. */
 static void remove_files(const char *dir, bool dead_sockets)
 {
-	_cleanup_(close_dir) DIR *d = opendir(dir);
+	_closedir_ DIR *d = opendir(dir);
 	struct dirent *e;
 
 	while (d && (e = readdir(d))) {

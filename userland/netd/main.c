@@ -27,7 +27,7 @@
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/fence.h"
-#include "userland/netd/apps/freeze.h"
+#include "userland/netd/apps/freeze_cmd.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/checkpoints/checkpoint.h"
 #include "userland/netd/claims/claims.h"

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
@@ -100,9 +101,9 @@ static json_t *request(void)
 
 static void refused(json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
-	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
-	json_int_t code = json_integer_value(json_object_get(answer, "code"));
+	const char *error = field_string(answer, "error");
+	const char *remedy = field_string(answer, "remedy");
+	json_int_t code = field_int(answer, "code");
 
 	claim_close();
 	if (json_object_get(answer, "busy")) {

@@ -15,6 +15,7 @@
 
 #include "userland/lib/proto/enter.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/app_image.h"
@@ -25,11 +26,6 @@
 #define SESSIONS   4	/* SPACE_WORKERS leaves room for these */
 #define GONE_TRIES 1000 /* of 1 ms each */
 #define ENDED	   "\r\nnetctl: the session was ended for a migration or checkpoint of the application\r\n"
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key));
-}
 
 /* ---- The session, in the application's namespaces ---- */
 
@@ -45,8 +41,8 @@ struct session {
 /* The worker stays the session leader, because the supervisor recognises workers by their session. */
 static int open_terminal(struct session *s, json_t *request)
 {
-	struct winsize size = {(unsigned short)json_integer_value(json_object_get(request, "rows")),
-			       (unsigned short)json_integer_value(json_object_get(request, "columns"))};
+	struct winsize size = {(unsigned short)field_int(request, "rows"),
+			       (unsigned short)field_int(request, "columns")};
 	int master, slave;
 
 	if (openpty(&master, &slave, NULL, NULL, &size) < 0 || ioctl(slave, TIOCSCTTY, 0) < 0)
@@ -87,7 +83,7 @@ static int exec_command(const struct session *s, json_t *request)
 	argv[0] = "/bin/sh";
 	for (size_t i = 0; i < json_array_size(cmd); i++)
 		argv[i] = json_string_value(json_array_get(cmd, i)) ?: "";
-	return command_exec(&run.opts, (char *const *)argv, text_of(request, "term"));
+	return command_exec(&run.opts, (char *const *)argv, field_string(request, "term"));
 }
 
 /* A process that was left behind would become part of the application. */
@@ -140,7 +136,7 @@ static int session_main(const char *blob, const int *fds, int n)
 {
 	json_t *request = json_loads(blob, 0, NULL);
 	struct session s = {.pump = {.stream = fds[0], .sources = {-1, -1, -1}, .sinks = {-1, -1, -1}},
-			    .terminal = text_of(request, "term")};
+			    .terminal = field_string(request, "term")};
 	sigset_t all;
 
 	(void)n;
@@ -240,7 +236,7 @@ void enter_before(const char *op, json_t *args)
 
 void enter_forward(json_t *request, int stream)
 {
-	const char *app = text_of(request, "enter") ?: "", *remedy;
+	const char *app = field_string(request, "enter") ?: "", *remedy;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	json_t *reply = NULL;
 	struct jsonline to;
@@ -255,10 +251,10 @@ void enter_forward(json_t *request, int stream)
 			if (jsonline_recv(&to, &reply) <= 0)
 				break;
 		}
-	remedy = text_of(reply, "remedy") ?: "try again";
+	remedy = field_string(reply, "remedy") ?: "try again";
 	if (!json_object_get(reply, "ok"))
-		log_err("cannot enter %s: %s%s%s", app, text_of(reply, "error") ?: "it has left its node",
-			*remedy ? "; " : "", remedy);
+		log_err("cannot enter %s: %s%s%s", app,
+			field_string(reply, "error") ?: "it has left its node", *remedy ? "; " : "", remedy);
 	json_decref(reply);
 	jsonline_close(&to);
 }

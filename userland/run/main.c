@@ -24,6 +24,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
@@ -31,7 +32,7 @@
 #include "userland/run/app/restart.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/base/cgroup.h"
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/control.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
@@ -449,8 +450,8 @@ static json_t *read_description(void)
 static int run_supervisor(void)
 {
 	json_t *desc = read_description();
-	const char *origin = json_string_value(json_object_get(desc, "origin"));
-	const char *home = json_string_value(json_object_get(desc, "home")); /* absent in older releases */
+	const char *origin = field_string(desc, "origin");
+	const char *home = field_string(desc, "home"); /* absent in older releases */
 
 	if (!desc || opts_from_json(&run.opts, desc) < 0) {
 		log_err("--keeper is for use by netd and requires an application description on stdin");
@@ -458,7 +459,7 @@ static int run_supervisor(void)
 	}
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
-	run.since_ms = json_integer_value(json_object_get(desc, "since")) ?: realtime_ms();
+	run.since_ms = field_int(desc, "since") ?: realtime_ms();
 	run.user_away = !run.opts.detach;
 	run.state = RUN_WAITING;
 	run_to_null(0, 1);

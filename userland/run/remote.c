@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
@@ -124,11 +125,11 @@ int remote_attach(void)
 {
 	int err = notify_open(true);
 
-	if (!json_is_true(json_object_get(request, "notify")))
+	if (!field_true(request, "notify"))
 		unsetenv("NOTIFY_SOCKET");
-	if (json_is_true(json_object_get(request, "no_input")))
+	if (field_true(request, "no_input"))
 		relay_set_no_input();
-	if (json_is_true(json_object_get(request, "one_output")))
+	if (field_true(request, "one_output"))
 		relay_set_one_output();
 	run.opts.supervisor = run.user_away = true;
 	return err;

@@ -17,6 +17,7 @@
 
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/base/worker.h"
@@ -51,20 +52,13 @@ static json_t *find_entry(const char *list, const char *key, const char *name)
 		return NULL;
 	json_array_foreach(json_object_get(out, "result"), i, o)
 	{
-		const char *its = json_string_value(json_object_get(o, key));
+		const char *its = field_string(o, key);
 
 		if (its && strcmp(its, name) == 0)
 			found = json_incref(o);
 	}
 	json_decref(out);
 	return found;
-}
-
-static bool field_equals(json_t *o, const char *key, const char *value)
-{
-	const char *its = json_string_value(json_object_get(o, key));
-
-	return its && strcmp(its, value) == 0;
 }
 
 static bool data_is_local(void)
@@ -118,7 +112,7 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 		return out;
 	r = json_array_get(json_object_get(json_array_get(json_object_get(out, "result"), 0), "refusals"), 0);
 	if (r) {
-		const char *path = json_string_value(json_object_get(r, "path")) ?: "";
+		const char *path = field_text(r, "path");
 
 		/*
 		 * A blocker that names a file is permanent. Others may be caused by a node that has just
@@ -126,7 +120,7 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 		 */
 		r = json_pack("{s:o s:O s:b}", "error",
 			      json_sprintf("%s%s%s", path, *path ? ": " : "",
-					   json_string_value(json_object_get(r, "reason")) ?: "?"),
+					   field_string(r, "reason") ?: "?"),
 			      "remedy", json_object_get(r, "remedy"), "final", *path != '\0');
 	}
 	json_decref(out);
@@ -135,8 +129,8 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 
 static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *app = json_string_value(json_object_get(order, "app"));
-	const char *node = json_string_value(json_object_get(order, "node"));
+	const char *app = field_string(order, "app");
+	const char *node = field_string(order, "node");
 	json_t *error = NULL;
 	int err;
 
@@ -152,7 +146,7 @@ static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 		error = try_migrate(order, true, &err);
 		if (!error && !err)
 			error = try_migrate(order, false, &err);
-		if ((!error && !err) || json_is_true(json_object_get(error, "final")))
+		if ((!error && !err) || field_true(error, "final"))
 			break;
 	}
 	if (err < 0 && !error)
@@ -184,7 +178,7 @@ static void report_waiting(bool first)
 
 static void on_worker_message(json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 	json_t *still = json_object_get(answer, "waits");
 
 	if (still) {
@@ -199,7 +193,7 @@ static void on_worker_message(json_t *answer)
 		else
 			run_report();
 	} else if (error && run.opts.data_node[0]) {
-		failed(error, json_string_value(json_object_get(answer, "remedy")) ?: "");
+		failed(error, field_text(answer, "remedy"));
 	}
 }
 
@@ -217,7 +211,7 @@ void follow_begin(void)
 		return;
 	run_say("%s is on %s; starting %s there", run.opts.data[0], run.opts.data_node, run.opts.name);
 	data_dirs_claim_links(run.opts.data, run.opts.name); /* the name may differ from the earlier one */
-	worker.said = on_worker_message;
+	worker.on_message = on_worker_message;
 	worker.ended = on_worker_exit;
 	err = worker_fork(&worker, migrate_worker,
 			  json_pack("{ss ss}", "app", run.opts.name, "node", run.opts.data_node),

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/home.h"
@@ -17,7 +18,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/claim.h"
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/remote.h"
 #include "userland/run/stdio/relay.h"
@@ -112,7 +113,7 @@ static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_go(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *node = json_string_value(json_object_get(args, "node"));
+	const char *node = field_string(args, "node");
 	int err;
 
 	(void)fd;
@@ -130,13 +131,12 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		if (!run.user_away)
 			snprintf(run.origin, sizeof(run.origin), "%s", node);
 		snprintf(run.here, sizeof(run.here), "%s", node);
-		snprintf(run.home, sizeof(run.home), "%s",
-			 json_string_value(json_object_get(args, "home")) ?: node);
+		snprintf(run.home, sizeof(run.home), "%s", field_string(args, "home") ?: node);
 	}
-	run.opts.follows = json_is_true(json_object_get(args, "streams"));
+	run.opts.follows = field_true(args, "streams");
 	if (run.opts.follows || json_object_get(args, "home_up"))
-		home_begin(run.opts.follows || json_is_true(json_object_get(args, "home_up")));
-	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && json_is_true(json_object_get(args, "local_tcp")))
+		home_begin(run.opts.follows || field_true(args, "home_up"));
+	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && field_true(args, "local_tcp"))
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
 	err = run.opts.standby ? supervisor_take_name() : 0;
 	/* Other instances may have run on this node and replaced the log file. */
@@ -154,12 +154,12 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
 				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
 				    run.origin, "home", run.home, "flags", run_flags()));
-	claim_started(json_is_true(json_object_get(args, "ports_full")));
+	claim_started(field_true(args, "ports_full"));
 }
 
 static void op_say(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *text = json_string_value(json_object_get(args, "text"));
+	const char *text = field_string(args, "text");
 
 	(void)fd;
 	if (text)
@@ -169,7 +169,7 @@ static void op_say(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 {
-	json_int_t weight = json_integer_value(json_object_get(args, "weight"));
+	json_int_t weight = field_int(args, "weight");
 
 	(void)fd;
 	if (weight >= 0 && weight <= OPTS_WEIGHT_MAX)
@@ -193,8 +193,7 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 {
 	(void)fd;
 	if (run.state == RUN_RUNNING && !run.refused) {
-		run_say("error: %s",
-			json_string_value(json_object_get(args, "text")) ?: "netd refused a port");
+		run_say("error: %s", field_string(args, "text") ?: "netd refused a port");
 		run.refused = true;
 		app_terminate();
 	}
@@ -203,7 +202,7 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 {
-	json_int_t sig = json_integer_value(json_object_get(args, "sig"));
+	json_int_t sig = field_int(args, "sig");
 
 	(void)fd;
 	if (sig < 1 || sig > 64)
@@ -238,7 +237,7 @@ static void op_logs(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_lost(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *text = json_string_value(json_object_get(args, "text"));
+	const char *text = field_string(args, "text");
 
 	(void)fd;
 	if (run.state != RUN_MOVED) {
@@ -252,8 +251,8 @@ static void op_lost(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *text = json_string_value(json_object_get(args, "text"));
-	const char *node = json_string_value(json_object_get(args, "node"));
+	const char *text = field_string(args, "text");
+	const char *node = field_string(args, "node");
 
 	(void)fd;
 	if (run.state != RUN_MOVED) {
@@ -331,7 +330,7 @@ static const struct {
 
 static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 {
-	const char *op = json_string_value(json_object_get(line, "op"));
+	const char *op = field_string(line, "op");
 
 	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
 		if (strcmp(op, ops[i].op) == 0) {

@@ -13,6 +13,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
 #include "userland/run/app/run.h"
@@ -50,11 +51,6 @@ static struct {
 } submit = {.stream = {.fd = -1, .fn = on_stream}, .timer = {.fn = on_timer}};
 
 /* ---- Requests to netd ---- */
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
 
 static json_t *first_result(json_t *answer)
 {
@@ -99,11 +95,11 @@ static json_t *call(const char *cmd, json_t *args, int *fd)
 /* Prints the error in `answer`, if there is one, and drops the reference. Returns -1 for an error. */
 static int finish_call(json_t *answer)
 {
-	const char *remedy = text_of(answer, "remedy");
+	const char *remedy = field_text(answer, "remedy");
 	int err = first_result(answer) ? 0 : -1;
 
 	if (err < 0)
-		run_say("error: %s%s%s", text_of(answer, "error"), *remedy ? "; " : "", remedy);
+		run_say("error: %s%s%s", field_text(answer, "error"), *remedy ? "; " : "", remedy);
 	json_decref(answer);
 	return err;
 }
@@ -113,8 +109,8 @@ static json_t *open_stream(const char *node)
 {
 	json_t *answer = call("start-on", json_pack("{ss}", "node", node), &submit.stream.fd);
 
-	snprintf(submit.origin, sizeof(submit.origin), "%s", text_of(first_result(answer), "origin"));
-	snprintf(submit.node, sizeof(submit.node), "%s", text_of(first_result(answer), "node"));
+	snprintf(submit.origin, sizeof(submit.origin), "%s", field_text(first_result(answer), "origin"));
+	snprintf(submit.node, sizeof(submit.node), "%s", field_text(first_result(answer), "node"));
 	return answer;
 }
 
@@ -126,8 +122,8 @@ static bool node_has_failed(void)
 
 	json_array_foreach(json_object_get(answer, "result"), i, node)
 	{
-		if (!strcmp(text_of(node, "node"), submit.node))
-			failed = !strcmp(text_of(node, "state"), "dead");
+		if (!strcmp(field_text(node, "node"), submit.node))
+			failed = !strcmp(field_text(node, "state"), "dead");
 	}
 	json_decref(answer);
 	return failed;
@@ -228,7 +224,7 @@ static void foreground_started(void)
 
 	run.opts.cmd = cmd;
 	run.opts.data_node[0] = '\0';
-	snprintf(run.home, sizeof(run.home), "%s", text_of(hello, "home"));
+	snprintf(run.home, sizeof(run.home), "%s", field_text(hello, "home"));
 	json_decref(line);
 	if (err < 0 || notify_open(false) < 0) {
 		stream_lost();
@@ -321,7 +317,7 @@ static json_t *enqueue(bool again)
 
 	submit.state = SUBMIT_QUEUED;
 	if (first_result(answer))
-		submit.ticket = json_integer_value(json_object_get(first_result(answer), "ticket"));
+		submit.ticket = field_int(first_result(answer), "ticket");
 	return answer;
 }
 
@@ -370,13 +366,13 @@ static void start_job(const char *node)
 
 void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 {
-	json_int_t ticket = json_integer_value(json_object_get(args, "ticket"));
+	json_int_t ticket = field_int(args, "ticket");
 
 	(void)fd;
 	supervisor_ok(rq, NULL);
 	if (submit.state == SUBMIT_QUEUED && ticket > submit.ticket) {
 		submit.ticket = ticket;
-		start_job(text_of(args, "node"));
+		start_job(field_text(args, "node"));
 	}
 }
 
@@ -403,7 +399,7 @@ static int choose_node(void)
 	json_t *answer =
 		call("place", json_pack("{ss sO}", "name", run.opts.name, "rules", run.opts.rules), NULL);
 
-	snprintf(run.opts.node, sizeof(run.opts.node), "%s", text_of(first_result(answer), "node"));
+	snprintf(run.opts.node, sizeof(run.opts.node), "%s", field_text(first_result(answer), "node"));
 	if (run.opts.detach && first_result(answer))
 		log_notice("starting %s on %s", run.opts.name, run.opts.node);
 	return finish_call(answer);
@@ -434,7 +430,7 @@ int submit_begin(void)
 	if (!run.opts.job)
 		return launch() < 0 ? RUN_EXIT : 0;
 	answer = enqueue(false);
-	taken = json_integer_value(json_object_get(answer, "code")) == SUPERVISOR_TAKEN;
+	taken = field_int(answer, "code") == SUPERVISOR_TAKEN;
 	if (finish_call(answer) < 0)
 		return taken ? RUN_TAKEN : RUN_EXIT;
 	if (run.opts.queued && write(2, "", 1) == 1 && dup2(3, 2) == 2)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 
 #define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
 #define LAST_MS	 500
@@ -138,8 +139,8 @@ void ask_send(struct ask *a, int64_t now_ms)
 static enum ask_answer parse_reply(struct ask *a, json_t *line)
 {
 	json_t *first = json_array_get(json_object_get(line, "result"), 0);
-	const char *state = json_string_value(json_object_get(first, "state"));
-	const char *node = json_string_value(json_object_get(first, "node"));
+	const char *state = field_string(first, "state");
+	const char *node = field_string(first, "node");
 
 	snprintf(a->node, sizeof(a->node), "%s", node ?: "");
 	if (!state)

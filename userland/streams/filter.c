@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/table.h"
@@ -92,11 +93,6 @@ static int read_options(int argc, char **argv, struct options *o)
 
 /* ---- filters ---------------------------------------------------------------------------------------- */
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 /* List the proxy endpoints of an application that has this node as its home node. */
 static json_t *streams_of(const char *app)
 {
@@ -106,7 +102,7 @@ static json_t *streams_of(const char *app)
 
 	if (streams_ask(STREAMS_LIST, "", 0, &file, 1, NULL) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		all = json_loadfd(file, 0, NULL);
-	json_array_foreach(all, i, entry) if (strcmp(text_of(entry, "held_for"), app) == 0)
+	json_array_foreach(all, i, entry) if (strcmp(field_text(entry, "held_for"), app) == 0)
 		json_array_append(found, entry);
 	json_decref(all);
 	return found;
@@ -140,7 +136,7 @@ static int open_mirror(const char *dir, uint64_t number, const char *direction)
  */
 static int attach_filter(struct filter *f, json_t *stream, const struct options *o)
 {
-	struct ssi_carrier_filter how = {.number = strtoull(text_of(stream, "number"), NULL, 16),
+	struct ssi_carrier_filter how = {.number = strtoull(field_text(stream, "number"), NULL, 16),
 					 .flags = o->checksum ? SSI_CARRIER_CHECKSUM : 0,
 					 .mirror_max = (uint64_t)o->mirror_mb << 20};
 	_close_ int sent = -1, received = -1;
@@ -188,10 +184,10 @@ static json_t *row(const struct filter *f, const char *direction, const struct s
 		   const struct options *o)
 {
 	json_t *end = json_array_get(json_object_get(f->stream, "ends"), 0);
-	json_t *r = json_pack("{ss ss ss ss sI sI sI}", "stream", text_of(f->stream, "number"), "kind",
-			      text_of(f->stream, "kind"), "address", text_of(end, "address"), "direction",
-			      direction, "first", (json_int_t)seen->first, "bytes", (json_int_t)seen->bytes,
-			      "missed", (json_int_t)seen->missed);
+	json_t *r = json_pack("{ss ss ss ss sI sI sI}", "stream", field_text(f->stream, "number"), "kind",
+			      field_text(f->stream, "kind"), "address", field_text(end, "address"),
+			      "direction", direction, "first", (json_int_t)seen->first, "bytes",
+			      (json_int_t)seen->bytes, "missed", (json_int_t)seen->missed);
 
 	if (o->checksum)
 		json_object_set_new(r, "crc32", json_sprintf("%08" PRIx32, seen->crc32));
@@ -220,10 +216,10 @@ static int show(json_t *rows, const struct options *o)
 		print_json(stdout, rows, false);
 	else
 		table_print(stdout, rows, columns, sizeof(columns) / sizeof(columns[0]) - !o->checksum);
-	json_array_foreach(rows, i, r) if (*text_of(r, "mirror_error"))
+	json_array_foreach(rows, i, r) if (*field_text(r, "mirror_error"))
 		status = print_error(EXIT_FAILED, "increase --mirror-mb, or use a disk with more free space",
-				     "mirror file %s.%s is truncated: %s", text_of(r, "stream"),
-				     text_of(r, "direction"), text_of(r, "mirror_error"));
+				     "mirror file %s.%s is truncated: %s", field_text(r, "stream"),
+				     field_text(r, "direction"), field_text(r, "mirror_error"));
 	return status;
 }
 

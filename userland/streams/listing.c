@@ -141,7 +141,7 @@ static json_t *end_entry(const struct end *e, const struct loopback_end *at, uin
 			 e->app, "address", address, "sent", (json_int_t)(e->sent + carried));
 }
 
-static void put_parted(struct parted *c, void *listing)
+static void put_split(struct split_conn *c, void *listing)
 {
 	bool turned = memcmp(&c->pair.from, &c->pair.to, sizeof(c->pair.from)) > 0;
 	const struct carried by = redirect_count(c);
@@ -169,7 +169,7 @@ int listing_write(int file)
 	if (!l.to)
 		return -EINVAL;
 	put_endpoints(&l);
-	split_each(put_parted, &l);
+	split_each(put_split, &l);
 	fputs(l.any ? "\n]\n" : "[]\n", l.to);
 	return fclose(l.to) ? -EIO : 0;
 }

@@ -15,6 +15,7 @@
 #include "ckpt/external/home_names.h"
 #include "userland/lib/kernel/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/listener.h"
@@ -189,7 +190,7 @@ static int apply_list(const char *app, const char *text, size_t len)
 {
 	json_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, NULL),
 	       *names = json_object_get(list, "names");
-	const char *home = json_string_value(json_object_get(list, "home"));
+	const char *home = field_string(list, "home");
 	bool is_home = home && strcmp(home, away_app_home_of(app)) == 0;
 	int err = json_is_object(names) ? 0 : -EPROTO;
 

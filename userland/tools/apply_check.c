@@ -8,17 +8,8 @@
 
 #include <ssi/dip.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
-static int number_of(json_t *o, const char *field)
-{
-	return (int)json_integer_value(json_object_get(o, field));
-}
 
 /* Return the object o[key], creating it if necessary. */
 static json_t *child(json_t *o, const char *key)
@@ -45,7 +36,7 @@ static void add_claim(json_t *claims, const char *node, const char *app, bool sh
 
 static bool is_shared(json_t *claim)
 {
-	return json_is_true(json_object_get(claim, "shared"));
+	return field_true(claim, "shared");
 }
 
 static size_t count_shared(struct apply_model *m)
@@ -70,12 +61,13 @@ int apply_model_load(struct netctl *c, struct apply_model *m)
 	size_t i;
 
 	*m = (struct apply_model){json_object(), json_object()};
-	json_array_foreach(vips, i, o) json_object_set_new(m->vips, text_of(o, "addr"), json_true());
+	json_array_foreach(vips, i, o) json_object_set_new(m->vips, field_text(o, "addr"), json_true());
 	json_array_foreach(ports, i, o)
 	{
-		if (*text_of(o, "vip"))
-			add_claim(claims_of(m, text_of(o, "vip"), number_of(o, "port"), text_of(o, "proto")),
-				  text_of(o, "node"), text_of(o, "app"), json_object_get(o, "weight"));
+		if (*field_text(o, "vip"))
+			add_claim(claims_of(m, field_text(o, "vip"), (int)field_int(o, "port"),
+					    field_text(o, "proto")),
+				  field_text(o, "node"), field_text(o, "app"), json_object_get(o, "weight"));
 	}
 	json_decref(vips);
 	json_decref(ports);
@@ -93,15 +85,15 @@ void apply_model_free(struct apply_model *m)
 /* Return true if `args` changes at most the mode and the data path of a VIP that an earlier line adds. */
 static bool same_vip(json_t *earlier, json_t *args)
 {
-	return number_of(earlier, "prefix") == number_of(args, "prefix") &&
-	       !strcmp(text_of(earlier, "dev"), text_of(args, "dev")) &&
-	       (!*text_of(earlier, "mac") || !*text_of(args, "mac") ||
-		!strcasecmp(text_of(earlier, "mac"), text_of(args, "mac")));
+	return (int)field_int(earlier, "prefix") == (int)field_int(args, "prefix") &&
+	       !strcmp(field_text(earlier, "dev"), field_text(args, "dev")) &&
+	       (!*field_text(earlier, "mac") || !*field_text(args, "mac") ||
+		!strcasecmp(field_text(earlier, "mac"), field_text(args, "mac")));
 }
 
 static int check_vip_add(struct netctl *c, struct apply_model *m, json_t *args)
 {
-	const char *addr = text_of(args, "addr");
+	const char *addr = field_text(args, "addr");
 	json_t *known = json_object_get(m->vips, addr);
 
 	if (json_is_object(known))
@@ -120,8 +112,8 @@ static int check_vip_add(struct netctl *c, struct apply_model *m, json_t *args)
 
 static int check_vip_del(struct apply_model *m, json_t *args)
 {
-	json_object_del(m->vips, text_of(args, "addr"));
-	json_object_del(m->ports, text_of(args, "addr"));
+	json_object_del(m->vips, field_text(args, "addr"));
+	json_object_del(m->ports, field_text(args, "addr"));
 	return EXIT_OK;
 }
 
@@ -131,13 +123,13 @@ typedef int port_fn(json_t *claims, int port, json_t *args);
 
 static int pin(json_t *claims, int port, json_t *args)
 {
-	const char *wanted = text_of(args, "node"), *node;
-	bool shared = json_is_true(json_object_get(args, "share"));
+	const char *wanted = field_text(args, "node"), *node;
+	bool shared = field_true(args, "share");
 	json_t *claim;
 
 	json_object_foreach(claims, node, claim)
 	{
-		const char *app = text_of(claim, "app");
+		const char *app = field_text(claim, "app");
 		bool same_node = !strcmp(node, wanted);
 
 		if (is_shared(claim) && !shared)
@@ -156,7 +148,7 @@ static int pin(json_t *claims, int port, json_t *args)
 
 static int unpin(json_t *claims, int port, json_t *args)
 {
-	const char *wanted = text_of(args, "node"), *node;
+	const char *wanted = field_text(args, "node"), *node;
 	json_t *claim;
 	void *next;
 
@@ -164,10 +156,10 @@ static int unpin(json_t *claims, int port, json_t *args)
 	{
 		if (*wanted && strcmp(node, wanted))
 			continue;
-		if (*text_of(claim, "app"))
+		if (*field_text(claim, "app"))
 			return print_error(EXIT_FAILED, "stop the application instead",
 					   "port %d is not pinned; it belongs to %s", port,
-					   text_of(claim, "app"));
+					   field_text(claim, "app"));
 		json_object_del(claims, node);
 	}
 	return EXIT_OK;
@@ -176,8 +168,8 @@ static int unpin(json_t *claims, int port, json_t *args)
 /* Call `fn` for each port of each VIP that the command names. */
 static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 {
-	const char *only = text_of(args, "vip"), *vip;
-	int first = number_of(args, "port"), last = number_of(args, "last") ?: first, r = EXIT_OK;
+	const char *only = field_text(args, "vip"), *vip;
+	int first = (int)field_int(args, "port"), last = (int)field_int(args, "last") ?: first, r = EXIT_OK;
 	json_t *unused;
 
 	if (*only ? !json_object_get(m->vips, only) : !json_object_size(m->vips))
@@ -188,7 +180,7 @@ static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 		if (*only && strcmp(vip, only))
 			continue;
 		for (int port = first; port <= last && r == EXIT_OK; port++)
-			r = fn(claims_of(m, vip, port, text_of(args, "proto")), port, args);
+			r = fn(claims_of(m, vip, port, field_text(args, "proto")), port, args);
 	}
 	return r;
 }

@@ -8,15 +8,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/trim.h"
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 void conf_value(const char *key, char *out, size_t size)
 {
-	_cleanup_(close_file) FILE *f = fopen("/etc/netssi/netd.conf", "re");
+	_fclose_ FILE *f = fopen("/etc/netssi/netd.conf", "re");
 	char line[1024], *eq, *value;
 	const char *why;
 

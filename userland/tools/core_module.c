@@ -33,12 +33,6 @@
 
 #define OPTIONAL_PREFIX "optional: netd queues packets during a migration instead; to use the module, "
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 static void close_pipe(FILE **f)
 {
 	if (*f)
@@ -55,7 +49,7 @@ static void line_of(FILE *f, char *out, size_t size)
 /* Read the first line of a small file, or "" on failure. */
 static void read_line(const char *path, char *out, size_t size)
 {
-	_cleanup_(close_file) FILE *f = fopen(path, "re");
+	_fclose_ FILE *f = fopen(path, "re");
 
 	line_of(f, out, size);
 }
@@ -192,7 +186,7 @@ static const char *signature_policy(void)
 /* If the caller cannot see any keys, assume that the key is known. */
 static bool key_is_known(const char *signer)
 {
-	_cleanup_(close_file) FILE *f = fopen("/proc/keys", "re");
+	_fclose_ FILE *f = fopen("/proc/keys", "re");
 	bool any = false;
 	char line[512];
 

@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /* List and print the applications that depend on a node through connections or as their home node. */
+#include "userland/lib/util/json_fields.h"
 #include "userland/tools/hanging.h"
 
 #include <stdio.h>
 #include <string.h>
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 /* Count only peers that are ordinary programs, because a drain does not migrate them. */
 static void add_streams(json_t *list, json_t *streams, const char *node)
@@ -16,18 +12,18 @@ static void add_streams(json_t *list, json_t *streams, const char *node)
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(streams, i,
-			   o) if (strcmp(text_of(o, "peer_node"), node) == 0 && !*text_of(o, "peer_app"))
-		json_array_append_new(list, json_pack("{ss ss ss ss ss}", "app", text_of(o, "app"), "node",
-						      text_of(o, "node"), "kind", text_of(o, "kind"),
-						      "program", text_of(o, "peer_program"), "address",
-						      text_of(o, "peer_address")));
+	json_array_foreach(streams, i, o) if (strcmp(field_text(o, "peer_node"), node) == 0 &&
+					      !*field_text(o, "peer_app"))
+		json_array_append_new(list, json_pack("{ss ss ss ss ss}", "app", field_text(o, "app"), "node",
+						      field_text(o, "node"), "kind", field_text(o, "kind"),
+						      "program", field_text(o, "peer_program"), "address",
+						      field_text(o, "peer_address")));
 }
 
 /* In the mode auto, an application needs its home node only for the servers that it uses there. */
 static bool uses_only(json_t *app, const char *node)
 {
-	return strcmp(text_of(app, "home"), node) == 0 && strcmp(text_of(app, "streams"), "auto");
+	return strcmp(field_text(app, "home"), node) == 0 && strcmp(field_text(app, "streams"), "auto");
 }
 
 /* The query for connections waits for every node, so a default cluster makes it only if something is away. */
@@ -38,9 +34,9 @@ static bool may_have_streams(json_t *apps)
 
 	json_array_foreach(apps, i, o)
 	{
-		const char *home = text_of(o, "home");
+		const char *home = field_text(o, "home");
 
-		if (*home && (strcmp(home, text_of(o, "node")) || uses_only(o, home)))
+		if (*home && (strcmp(home, field_text(o, "node")) || uses_only(o, home)))
 			return true;
 	}
 	return false;
@@ -51,9 +47,9 @@ static void add_homes(json_t *list, json_t *apps, const char *node)
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(apps, i, o) if (uses_only(o, node) && strcmp(text_of(o, "node"), node))
-		json_array_append_new(list, json_pack("{ss ss ss}", "app", text_of(o, "app"), "node",
-						      text_of(o, "node"), "kind", "home"));
+	json_array_foreach(apps, i, o) if (uses_only(o, node) && strcmp(field_text(o, "node"), node))
+		json_array_append_new(list, json_pack("{ss ss ss}", "app", field_text(o, "app"), "node",
+						      field_text(o, "node"), "kind", "home"));
 }
 
 int dependents_find(struct netctl *c, const char *node, json_t **list)
@@ -80,13 +76,13 @@ void dependents_print(json_t *list, const char *node)
 
 	json_array_foreach(list, i, o)
 	{
-		fprintf(stderr, "  %s on %s ", text_of(o, "app"), text_of(o, "node"));
-		if (strcmp(text_of(o, "kind"), "home") == 0)
+		fprintf(stderr, "  %s on %s ", field_text(o, "app"), field_text(o, "node"));
+		if (strcmp(field_text(o, "kind"), "home") == 0)
 			fprintf(stderr, "uses the localhost of %s; its connections there will be refused\n",
 				node);
 		else
 			fprintf(stderr, "is connected to %s on %s (%s)\n",
-				*text_of(o, "program") ? text_of(o, "program") : "a program", node,
-				text_of(o, "address"));
+				*field_text(o, "program") ? field_text(o, "program") : "a program", node,
+				field_text(o, "address"));
 	}
 }

@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -243,7 +244,7 @@ static void offer_names(const char *cmd, const char *field, const char *word)
 		return;
 	json_array_foreach(json_object_get(answer, "result"), i, o)
 	{
-		const char *name = json_string_value(json_object_get(o, field));
+		const char *name = field_string(o, field);
 
 		if (name && !strncmp(name, word + kept, strlen(word + kept)))
 			printf("%.*s%s\n", kept, word, name);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -151,14 +152,13 @@ static int call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn
 
 int netctl_status_of(json_t *answer)
 {
-	int code = json_integer_value(json_object_get(answer, "code"));
+	int code = field_int(answer, "code");
 
 	if (json_object_get(answer, "result"))
 		return EXIT_OK;
 	if (code < EXIT_FAILED || code > EXIT_NO_NETD)
 		code = EXIT_FAILED;
-	return print_error(code, json_string_value(json_object_get(answer, "remedy")), "%s",
-			   json_string_value(json_object_get(answer, "error")));
+	return print_error(code, field_string(answer, "remedy"), "%s", field_string(answer, "error"));
 }
 
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)
@@ -183,8 +183,8 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 /* netd has no error code for an unknown request, but all releases give the same advice. */
 static bool is_unknown_request(json_t *answer)
 {
-	return json_integer_value(json_object_get(answer, "code")) == EXIT_USAGE &&
-	       strstr(json_string_value(json_object_get(answer, "remedy")) ?: "", "netctl version");
+	return field_int(answer, "code") == EXIT_USAGE &&
+	       strstr(field_text(answer, "remedy"), "netctl version");
 }
 
 int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
@@ -250,7 +250,7 @@ int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *d
 		if (json_is_false(json_object_get(first, "changed")))
 			printf("unchanged\n");
 		else if (field)
-			printf("%s %s\n", done, json_string_value(json_object_get(first, field)) ?: "");
+			printf("%s %s\n", done, field_text(first, field));
 		else
 			printf("%s\n", done);
 	}

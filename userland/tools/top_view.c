@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Aggregate two samples of the cluster into the tables of `netctl top`. */
+#include "userland/lib/util/json_fields.h"
 #include "userland/tools/top_view.h"
 
 #include <stdbool.h>
@@ -7,19 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
-static double number_of(json_t *o, const char *field)
-{
-	return json_number_value(json_object_get(o, field));
-}
-
 static void add(json_t *o, const char *field, double more)
 {
-	json_object_set_new(o, field, json_real(number_of(o, field) + more));
+	json_object_set_new(o, field, json_real(field_number(o, field) + more));
 }
 
 void top_sample_free(struct top_sample *l)
@@ -42,13 +33,13 @@ struct pace {
 
 static void process_key(json_t *o, char key[256])
 {
-	snprintf(key, 256, "%s/%.0f", text_of(o, "node"), number_of(o, "pid"));
+	snprintf(key, 256, "%s/%.0f", field_text(o, "node"), field_number(o, "pid"));
 }
 
 static void port_key(json_t *o, char key[256])
 {
-	snprintf(key, 256, "%s %s/%.0f/%s", text_of(o, "node"), text_of(o, "vip"), number_of(o, "port"),
-		 text_of(o, "proto"));
+	snprintf(key, 256, "%s %s/%.0f/%s", field_text(o, "node"), field_text(o, "vip"),
+		 field_number(o, "port"), field_text(o, "proto"));
 }
 
 static struct pace pace_of(json_t *list, double seconds, void (*key_of)(json_t *o, char key[256]))
@@ -70,7 +61,7 @@ static struct pace pace_of(json_t *list, double seconds, void (*key_of)(json_t *
 static double pace(const struct pace *p, const char *key, json_t *o, const char *field)
 {
 	json_t *before = json_object_get(p->before, key);
-	double more = number_of(o, field) - number_of(before, field);
+	double more = field_number(o, field) - field_number(before, field);
 
 	return before && more > 0 && p->seconds > 0 ? more / p->seconds : 0;
 }
@@ -82,7 +73,7 @@ static json_t *find(json_t *list, const char *field, const char *name)
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(list, i, o) if (!strcmp(text_of(o, field), name)) return o;
+	json_array_foreach(list, i, o) if (!strcmp(field_text(o, field), name)) return o;
 	return NULL;
 }
 
@@ -93,16 +84,13 @@ static json_t *nodes_of(const struct top_sample *now)
 
 	json_array_foreach(now->nodes, i, o)
 	{
-		bool drained = json_is_true(json_object_get(o, "drained")) &&
-			       !strcmp(text_of(o, "state"), "up");
+		bool drained = field_true(o, "drained") && !strcmp(field_text(o, "state"), "up");
 
 		json_array_append_new(
-			list,
-			json_pack("{ss ss ss si sf sf sf sf}", "node", text_of(o, "node"), "state",
-				  drained ? "drained" : text_of(o, "state"), "role",
-				  json_is_true(json_object_get(o, "leader")) ? "leader" : text_of(o, "role"),
-				  "apps", 0, "cpu", 0.0, "memory", 0.0, "bytes_in_s", 0.0, "bytes_out_s",
-				  0.0));
+			list, json_pack("{ss ss ss si sf sf sf sf}", "node", field_text(o, "node"), "state",
+					drained ? "drained" : field_text(o, "state"), "role",
+					field_true(o, "leader") ? "leader" : field_text(o, "role"), "apps", 0,
+					"cpu", 0.0, "memory", 0.0, "bytes_in_s", 0.0, "bytes_out_s", 0.0));
 	}
 	return list;
 }
@@ -114,7 +102,7 @@ static void add_load(const struct top_sample *now, json_t *nodes)
 
 	json_array_foreach(now->load, i, o)
 	{
-		json_object_update_new(find(nodes, "node", text_of(o, "node")),
+		json_object_update_new(find(nodes, "node", field_text(o, "node")),
 				       json_pack("{sO* sO* sO*}", "cpu_load", json_object_get(o, "cpu_load"),
 						 "memory_load", json_object_get(o, "memory_load"),
 						 "cpu_pressure", json_object_get(o, "cpu_pressure")));
@@ -128,17 +116,17 @@ static json_t *apps_of(const struct top_sample *now, json_t *nodes)
 
 	json_array_foreach(now->apps, i, o)
 	{
-		json_t *load = find(now->app_load, "app", text_of(o, "app"));
+		json_t *load = find(now->app_load, "app", field_text(o, "app"));
 
 		json_array_append_new(
-			list, json_pack("{ss ss ss sO* sf sf si sO*}", "app", text_of(o, "app"), "node",
-					text_of(o, "node"), "state", text_of(o, "state"), "health",
+			list, json_pack("{ss ss ss sO* sf sf si sO*}", "app", field_text(o, "app"), "node",
+					field_text(o, "node"), "state", field_text(o, "state"), "health",
 					json_object_get(o, "health"), "cpu", 0.0, "memory", 0.0, "processes",
 					0, "cpu_pressure", json_object_get(load, "cpu_pressure")));
-		node = find(nodes, "node", text_of(o, "node"));
+		node = find(nodes, "node", field_text(o, "node"));
 		if (node)
 			json_object_set_new(node, "apps",
-					    json_integer((json_int_t)number_of(node, "apps") + 1));
+					    json_integer((json_int_t)field_number(node, "apps") + 1));
 	}
 	return list;
 }
@@ -151,22 +139,22 @@ static void add_processes(const struct top_sample *now, const struct pace *p, js
 
 	json_array_foreach(now->ps, i, o)
 	{
-		json_t *app = find(apps, "app", text_of(o, "app")),
-		       *node = find(nodes, "node", text_of(o, "node"));
+		json_t *app = find(apps, "app", field_text(o, "app")),
+		       *node = find(nodes, "node", field_text(o, "node"));
 		double cpu;
 
 		process_key(o, key);
 		cpu = pace(p, key, o, "cpu_ms") / 10;
 		if (app)
 			json_object_set_new(app, "processes",
-					    json_integer((json_int_t)number_of(app, "processes") + 1));
+					    json_integer((json_int_t)field_number(app, "processes") + 1));
 		for (size_t k = 0; k < 2; k++) {
 			json_t *to = k ? node : app;
 
 			if (!to)
 				continue;
 			add(to, "cpu", cpu);
-			add(to, "memory", number_of(o, "memory"));
+			add(to, "memory", field_number(o, "memory"));
 		}
 	}
 }
@@ -174,10 +162,10 @@ static void add_processes(const struct top_sample *now, const struct pace *p, js
 /* A node keeps its counters for a port after the application has migrated away. */
 static bool is_left_over(const struct top_sample *now, json_t *row)
 {
-	json_t *app = find(now->apps, "app", text_of(row, "app"));
+	json_t *app = find(now->apps, "app", field_text(row, "app"));
 
-	return app && strcmp(text_of(app, "node"), text_of(row, "node")) && !number_of(row, "packets_in_s") &&
-	       !number_of(row, "packets_out_s");
+	return app && strcmp(field_text(app, "node"), field_text(row, "node")) &&
+	       !field_number(row, "packets_in_s") && !field_number(row, "packets_out_s");
 }
 
 static json_t *ports_of(const struct top_sample *now, const struct pace *p, json_t *nodes)
@@ -192,10 +180,10 @@ static json_t *ports_of(const struct top_sample *now, const struct pace *p, json
 
 	json_array_foreach(now->ports, i, o)
 	{
-		json_t *row = json_pack("{ss sO* ss ss ss}", "vip", text_of(o, "vip"), "port",
-					json_object_get(o, "port"), "proto", text_of(o, "proto"), "app",
-					text_of(o, "app"), "node", text_of(o, "node"));
-		json_t *node = find(nodes, "node", text_of(o, "node"));
+		json_t *row = json_pack("{ss sO* ss ss ss}", "vip", field_text(o, "vip"), "port",
+					json_object_get(o, "port"), "proto", field_text(o, "proto"), "app",
+					field_text(o, "app"), "node", field_text(o, "node"));
+		json_t *node = find(nodes, "node", field_text(o, "node"));
 
 		port_key(o, key);
 		for (size_t k = 0; k < sizeof(fields) / sizeof(*fields); k++) {
@@ -217,13 +205,14 @@ static json_t *ports_of(const struct top_sample *now, const struct pace *p, json
 static int by_load(const void *a, const void *b)
 {
 	json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-	double more = number_of(y, "cpu") + number_of(y, "bytes_in_s") + number_of(y, "bytes_out_s") -
-		      number_of(x, "cpu") - number_of(x, "bytes_in_s") - number_of(x, "bytes_out_s");
+	double more = field_number(y, "cpu") + field_number(y, "bytes_in_s") +
+		      field_number(y, "bytes_out_s") - field_number(x, "cpu") -
+		      field_number(x, "bytes_in_s") - field_number(x, "bytes_out_s");
 
 	return more > 0	  ? 1
 	       : more < 0 ? -1
-			  : strcmp(text_of(x, "app"), text_of(y, "app"))
-				    ?: (int)(number_of(x, "port") - number_of(y, "port"));
+			  : strcmp(field_text(x, "app"), field_text(y, "app"))
+				    ?: (int)(field_number(x, "port") - field_number(y, "port"));
 }
 
 static json_t *sorted(json_t *list)
@@ -255,7 +244,7 @@ json_t *top_view(const struct top_sample *before, const struct top_sample *now)
 	ports = ports_of(now, &traffic, nodes);
 	json_decref(cpu.before);
 	json_decref(traffic.before);
-	return json_pack("{ss ss so so so so}", "condition", text_of(status, "condition"), "problem",
-			 text_of(problem, "problem"), "nodes", nodes, "apps", sorted(apps), "ports",
+	return json_pack("{ss ss so so so so}", "condition", field_text(status, "condition"), "problem",
+			 field_text(problem, "problem"), "nodes", nodes, "apps", sorted(apps), "ports",
 			 sorted(ports), "moves", now->moves ? json_incref(now->moves) : json_array());
 }

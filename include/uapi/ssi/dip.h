@@ -338,30 +338,30 @@ struct dip_port_stats {
 
 /*
  * A pending connection: the negotiated handshake parameters from which a local listener creates the
- * connection when the peer's next packet arrives. The map dip_embryos (HASH) is private to the BPF programs
+ * connection when the peer's next packet arrives. The map dip_pending (HASH) is private to the BPF programs
  * that netd has loaded.
  */
-#define DIP_EMBRYOS_MAX 4096
+#define DIP_PENDING_MAX 4096
 
-#define DIP_EMBRYO_WSCALE 0x01
-#define DIP_EMBRYO_SACK	  0x02
-#define DIP_EMBRYO_TIMES  0x04 /* timestamps */
-#define DIP_EMBRYO_ECN	  0x08
-#define DIP_EMBRYO_USEC	  0x10 /* timestamps are in microseconds */
+#define DIP_PENDING_WSCALE 0x01
+#define DIP_PENDING_SACK   0x02
+#define DIP_PENDING_TIMES  0x04 /* timestamps */
+#define DIP_PENDING_ECN	   0x08
+#define DIP_PENDING_USEC   0x10 /* timestamps are in microseconds */
 
-struct dip_embryo_key {
+struct dip_pending_key {
 	union dip_addr raddr, laddr;
 	__be16 rport, lport;
 	__u8 family; /* DIP_INET, DIP_INET6 */
 	__u8 pad[3];
 };
 
-struct dip_embryo {
+struct dip_pending_conn {
 	__u32 snt_isn, rcv_isn; /* initial sequence numbers, sent and received */
 	__u16 mss;		/* the peer's MSS */
 	__u8 snd_wscale;	/* the peer's window scale */
 	__u8 rcv_wscale;
-	__u8 flags; /* DIP_EMBRYO_* */
+	__u8 flags; /* DIP_PENDING_* */
 	__u8 pad[3];
 };
 

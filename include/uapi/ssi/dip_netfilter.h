@@ -25,7 +25,7 @@
 
 enum ssi_dip_cmd {
 	SSI_DIP_CMD_UNSPEC,
-	SSI_DIP_CMD_ATTACH, /* IFINDEX, ROLE, all maps, EXPECTS_AT; the reply may have EMBRYOS_BEGIN */
+	SSI_DIP_CMD_ATTACH, /* IFINDEX, ROLE, all maps, EXPECTS_AT; the reply may have PENDING_BEGIN */
 	SSI_DIP_CMD_DETACH, /* [IFINDEX] */
 	SSI_DIP_CMD_GET,    /* replies with IFINDEX, ROLE */
 	SSI_DIP_CMD_TRACE,  /* from the kernel: TRACE */
@@ -42,8 +42,8 @@ enum ssi_dip_attr {
 	SSI_DIP_A_IFINDEX,	 /* u32 */
 	SSI_DIP_A_ROLE,		 /* u8: enum ssi_dip_role */
 	SSI_DIP_A_TRACE,	 /* struct dip_trace */
-	SSI_DIP_A_EMBRYOS_BEGIN, /* flag: this kernel supports creating connections from dip_embryos */
-	SSI_DIP_A_EXPECTS_AT,	 /* u32: offset in EXPECTS of the __u32 that is 0 if dip_embryos is empty */
+	SSI_DIP_A_PENDING_BEGIN, /* flag: this kernel supports creating connections from dip_pending */
+	SSI_DIP_A_EXPECTS_AT,	 /* u32: offset in EXPECTS of the __u32 that is 0 if dip_pending is empty */
 	/* The maps, each passed as a u32 file descriptor. */
 	SSI_DIP_A_CONF,
 	SSI_DIP_A_PORTS,
@@ -54,7 +54,7 @@ enum ssi_dip_attr {
 	SSI_DIP_A_PORT_STATS,
 	/* LRU_HASH, __u64 to __u64: when each flow was last forwarded to another backend */
 	SSI_DIP_A_ASKED,
-	SSI_DIP_A_EMBRYOS,
+	SSI_DIP_A_PENDING,
 	SSI_DIP_A_EXPECTS, /* ARRAY with one value */
 	__SSI_DIP_A_MAX,
 };

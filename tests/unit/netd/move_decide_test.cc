@@ -31,13 +31,13 @@ struct Moment {
 	enum target_state target = TARGET_RECEIVES;
 	enum move_step seen = MOVE_PREPARED; /* the record as last seen by the target node */
 	Program there = NONE;
-	bool permit = false, withdrawn = false; /* the two names of the resume token file (move_copy.c) */
-	bool ran = false;			/* The copy on the target node has run. */
-	int restarts = 0;			/* netd restarts on either node */
+	bool token = false, withdrawn = false; /* the two names of the resume token file (move_copy.c) */
+	bool ran = false;		       /* The copy on the target node has run. */
+	int restarts = 0;		       /* netd restarts on either node */
 
 	auto all() const
 	{
-		return std::tie(record, source, copy, here, target, seen, there, permit, withdrawn, ran,
+		return std::tie(record, source, copy, here, target, seen, there, token, withdrawn, ran,
 				restarts);
 	}
 	bool operator<(const Moment &o) const
@@ -152,8 +152,8 @@ class Moves {
 	/* Models move_copy_fail(). */
 	void give_up(Moment &m)
 	{
-		if (m.target == TARGET_PERMITTED && (m.permit || m.withdrawn)) {
-			m.permit = false;
+		if (m.target == TARGET_HAS_TOKEN && (m.token || m.withdrawn)) {
+			m.token = false;
 			m.withdrawn = true;
 			become(m, TARGET_SUSPENDED);
 		}
@@ -187,7 +187,7 @@ class Moves {
 			next(m, "the flip is committed", &was);
 			break;
 		case TARGET_RUNS:
-			become(m, TARGET_PERMITTED);
+			become(m, TARGET_HAS_TOKEN);
 			next(m, "the target lets it run", &was);
 			break;
 		case TARGET_WAITS:
@@ -195,7 +195,7 @@ class Moves {
 		}
 		m = was;
 		/* The target's supervisor times out, or reports that the copy has died. */
-		if (target_is_active(was.target) && !(was.target == TARGET_PERMITTED && was.there == RUNS)) {
+		if (target_is_active(was.target) && !(was.target == TARGET_HAS_TOKEN && was.there == RUNS)) {
 			give_up(m);
 			next(m, "the target gives it up", &was);
 		}
@@ -211,10 +211,10 @@ class Moves {
 		} else if (was.target == TARGET_RESTORES) {
 			become(m, TARGET_SUSPENDED);
 			m.there = STANDS;
-			m.permit = true;
+			m.token = true;
 			next(m, "it is restored", &was);
-		} else if (was.target == TARGET_PERMITTED && was.permit && was.there == STANDS) {
-			m.permit = false;
+		} else if (was.target == TARGET_HAS_TOKEN && was.token && was.there == STANDS) {
+			m.token = false;
 			m.there = RUNS;
 			m.ran = true;
 			next(m, "it runs there", &was);
@@ -263,7 +263,7 @@ class Moves {
 		if (was.target == TARGET_RETURNED) {
 			m.copy = COPY_RETURNED;
 			next(m, "the target says that it has none", &was);
-		} else if (was.target == TARGET_PERMITTED && was.there == RUNS) {
+		} else if (was.target == TARGET_HAS_TOKEN && was.there == RUNS) {
 			become(m, TARGET_ENDED);
 			m.copy = COPY_REPORTED;
 			next(m, "the target says that it runs", &was);

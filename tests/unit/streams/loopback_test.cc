@@ -306,7 +306,7 @@ TEST(End, LateRepliesAreDroppedDuringALookup)
 struct SplitConnection : testing::Test {
 	loopback_pair forth = pair_of("127.0.0.1:40000", "127.0.0.1:5432"), back = {forth.to, forth.from};
 	end *own = nullptr, *other = nullptr;
-	parted *c = split_get(&forth, &own, &other);
+	split_conn *c = split_get(&forth, &own, &other);
 
 	~SplitConnection()
 	{

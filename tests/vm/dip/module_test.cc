@@ -270,7 +270,7 @@ Attrs sound_attrs(const Rig &rig)
 		{SSI_DIP_A_STATS, fd(m.dip_stats)},
 		{SSI_DIP_A_PORT_STATS, fd(m.dip_port_stats)},
 		{SSI_DIP_A_ASKED, fd(m.dip_asked)},
-		{SSI_DIP_A_EMBRYOS, fd(m.dip_embryos)},
+		{SSI_DIP_A_PENDING, fd(m.dip_pending)},
 		{SSI_DIP_A_EXPECTS, fd(m.bss)}};
 }
 

@@ -15,6 +15,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/safe_path.h"
 
@@ -92,7 +93,7 @@ static int open_with_retry(int above, const char *last)
 
 static void restore_contents(int images, const char *name, ino_t inode, const json_t *o)
 {
-	json_int_t written = json_integer_value(json_object_get(o, "written"));
+	json_int_t written = field_int(o, "written");
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
 					  {.tv_sec = written / SECOND, .tv_nsec = written % SECOND}};
 	const char *last;
@@ -103,8 +104,7 @@ static void restore_contents(int images, const char *name, ino_t inode, const js
 
 	if (fd < 0 || was < 0 || fstat(fd, &st) < 0 || st.st_ino != inode || ftruncate(fd, 0) < 0)
 		return;
-	copy_range(fd, was, json_integer_value(json_object_get(o, "at")),
-		   json_integer_value(json_object_get(o, "size")));
+	copy_range(fd, was, field_int(o, "at"), field_int(o, "size"));
 	futimens(fd, times);
 }
 
@@ -112,13 +112,13 @@ static void restore_contents(int images, const char *name, ino_t inode, const js
 static void undo(int images, const char *line)
 {
 	json_t *o = json_loads(line, 0, NULL);
-	const char *name = json_string_value(json_object_get(o, "name"));
-	ino_t inode = (ino_t)json_integer_value(json_object_get(o, "inode"));
+	const char *name = field_string(o, "name");
+	ino_t inode = (ino_t)field_int(o, "inode");
 
 	if (name && json_object_get(o, "size"))
 		restore_contents(images, name, inode, o);
 	else if (name)
-		made_files_remove(name, inode, json_is_true(json_object_get(o, "empty")));
+		made_files_remove(name, inode, field_true(o, "empty"));
 	json_decref(o);
 }
 

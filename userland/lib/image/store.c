@@ -11,17 +11,13 @@
 
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
 #define NAMES	   IMAGE_STORE "/images"
 #define LOCKS	   "/run/netssi/imports" /* has one byte for each reference */
 #define ID_LENGTH  12
 #define LINK_TRIES 3 /* netd removes empty directories from the store at any time */
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
 
 /* References are too long for file names, so their FNV-1a hash is used. */
 static uint64_t hash_of(const char *reference)
@@ -54,7 +50,8 @@ json_t *image_store_find(const char *reference)
 
 	name_path(reference, ".json", path);
 	image = json_load_file(path, 0, NULL);
-	if (!strcmp(text_of(image, "reference"), reference) && access(text_of(image, "file"), F_OK) == 0)
+	if (!strcmp(field_text(image, "reference"), reference) &&
+	    access(field_text(image, "file"), F_OK) == 0)
 		return image;
 	json_decref(image);
 	return NULL;
@@ -135,8 +132,8 @@ static void relink_names(const char *file)
 
 	json_array_foreach(all, i, image)
 	{
-		if (json_is_true(json_object_get(image, "named")) && !strcmp(text_of(image, "file"), file))
-			link_name(file, text_of(image, "reference"));
+		if (field_true(image, "named") && !strcmp(field_text(image, "file"), file))
+			link_name(file, field_text(image, "reference"));
 	}
 	json_decref(all);
 }
@@ -169,7 +166,7 @@ int image_store_add(int fd, const char *sha256, const char *reference, const cha
 /* Steals `image`. */
 static void append(json_t *list, json_t *image, bool named)
 {
-	const char *file = text_of(image, "file");
+	const char *file = field_text(image, "file");
 	struct stat st;
 
 	if (strlen(file) > sizeof(IMAGE_STORE) + ID_LENGTH && stat(file, &st) == 0) {
@@ -186,7 +183,7 @@ static bool is_listed(json_t *list, const char *file)
 	json_t *image;
 	size_t i;
 
-	json_array_foreach(list, i, image) if (!strcmp(text_of(image, "file"), file)) return true;
+	json_array_foreach(list, i, image) if (!strcmp(field_text(image, "file"), file)) return true;
 	return false;
 }
 
@@ -230,14 +227,14 @@ int image_store_remove(json_t *image)
 	char path[PATH_MAX];
 	struct stat st;
 
-	if (json_is_true(json_object_get(image, "named"))) {
-		name_path(text_of(image, "reference"), ".json", path);
+	if (field_true(image, "named")) {
+		name_path(field_text(image, "reference"), ".json", path);
 		if (unlink(path) < 0)
 			return -errno;
-		name_path(text_of(image, "reference"), "", path);
+		name_path(field_text(image, "reference"), "", path);
 		unlink(path);
 	}
-	snprintf(path, sizeof(path), "%s", text_of(image, "file"));
+	snprintf(path, sizeof(path), "%s", field_text(image, "file"));
 	if (stat(path, &st) < 0 || st.st_nlink > 1)
 		return 0;
 	if (unlink(path) < 0)

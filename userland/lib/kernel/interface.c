@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Matches network interfaces across nodes; see interface.h. */
 #include "userland/lib/kernel/interface.h"
+#include "userland/lib/util/json_fields.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
@@ -74,5 +75,5 @@ unsigned int interface_find(json_t *o)
 			if (network_of(a, net, sizeof(net)) && is_in(networks, net))
 				found = if_nametoindex(a->ifa_name);
 	freeifaddrs(all);
-	return found ?: if_nametoindex(json_string_value(json_object_get(o, "name")) ?: "");
+	return found ?: if_nametoindex(field_text(o, "name"));
 }

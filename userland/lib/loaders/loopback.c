@@ -180,7 +180,7 @@ int loopback_room(size_t pairs)
 
 static int primary_map_fd(void)
 {
-	return bpf_map__fd(loaded->maps.parted);
+	return bpf_map__fd(loaded->maps.split_conns);
 }
 
 /* `flags` is BPF_NOEXIST or BPF_EXIST. */

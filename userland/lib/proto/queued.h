@@ -31,7 +31,7 @@ struct queued {
 	uint8_t raddr[16], laddr[16]; /* IPv4 uses the first four bytes; the rest is zero */
 	uint32_t len;		      /* length of the data that follows */
 	/* TCP only. No data has been sent on these connections yet. */
-	struct dip_embryo agreed;
+	struct dip_pending_conn agreed;
 	uint32_t clock;	 /* local TCP timestamp clock at the freeze */
 	uint32_t echo;	 /* peer's timestamp (handshakes only) */
 	uint16_t window; /* peer's window as on the wire (unscaled) */

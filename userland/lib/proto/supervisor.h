@@ -316,19 +316,19 @@ enum supervisor_state {
 };
 
 /* List of X(enum supervisor_event value, "kind" in the protocol). */
-#define SUPERVISOR_EVENTS(X)                        \
-	X(SUPERVISOR_SAYS_EXITED, "exited")         \
-	X(SUPERVISOR_SAYS_UNPAUSED, "unpaused")     \
-	X(SUPERVISOR_SAYS_PROGRESS, "progress")     \
-	X(SUPERVISOR_SAYS_SIGNAL, "signal")         \
-	X(SUPERVISOR_SAYS_RESTORER, "restorer")     \
-	X(SUPERVISOR_SAYS_UNRESTORED, "unrestored") \
-	X(SUPERVISOR_SAYS_STDIO_LOST, "stdio-lost") \
-	X(SUPERVISOR_SAYS_LOSS, "loss")             \
-	X(SUPERVISOR_SAYS_HEALTH, "health")
+#define SUPERVISOR_EVENTS(X)                         \
+	X(SUPERVISOR_EVENT_EXITED, "exited")         \
+	X(SUPERVISOR_EVENT_UNPAUSED, "unpaused")     \
+	X(SUPERVISOR_EVENT_PROGRESS, "progress")     \
+	X(SUPERVISOR_EVENT_SIGNAL, "signal")         \
+	X(SUPERVISOR_EVENT_RESTORER, "restorer")     \
+	X(SUPERVISOR_EVENT_UNRESTORED, "unrestored") \
+	X(SUPERVISOR_EVENT_STDIO_LOST, "stdio-lost") \
+	X(SUPERVISOR_EVENT_LOSS, "loss")             \
+	X(SUPERVISOR_EVENT_HEALTH, "health")
 
 enum supervisor_event {
-	SUPERVISOR_SAYS_UNKNOWN, /* an event from a newer release */
+	SUPERVISOR_EVENT_UNKNOWN, /* an event from a newer release */
 #define X(event, kind) event,
 	SUPERVISOR_EVENTS(X)
 #undef X

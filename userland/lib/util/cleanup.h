@@ -6,6 +6,8 @@
 #ifndef SSI_CLEANUP_H
 #define SSI_CLEANUP_H
 
+#include <dirent.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -22,8 +24,22 @@ static inline void close_fd(int *fd)
 		close(*fd);
 }
 
-#define _free_	_cleanup_(free_ptr)
-#define _close_ _cleanup_(close_fd)
+static inline void close_file(FILE **file)
+{
+	if (*file)
+		fclose(*file);
+}
+
+static inline void close_dir(DIR **dir)
+{
+	if (*dir)
+		closedir(*dir);
+}
+
+#define _fclose_   _cleanup_(close_file)
+#define _closedir_ _cleanup_(close_dir)
+#define _free_	   _cleanup_(free_ptr)
+#define _close_	   _cleanup_(close_fd)
 
 #define take_ptr(p)                         \
 	({                                  \
@@ -41,5 +57,13 @@ static inline int take_fd_of(int *fd)
 }
 
 #define take_fd(fd) take_fd_of(&(fd))
+
+/* Aborts if an allocation has failed. For state that cannot be left half changed. */
+static inline void *must(void *p)
+{
+	if (!p)
+		abort();
+	return p;
+}
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "apps.h"
 #include "supervisors.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -36,16 +37,16 @@ json_t *app_health_reason(const struct app_value *v)
 	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : NULL;
 }
 
-static void copy_health(struct app_value *v, const struct supervisor_said *said)
+static void copy_health(struct app_value *v, const struct supervisor_status *status)
 {
-	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (said->uncertain ? APP_UNCERTAIN : 0));
+	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (status->uncertain ? APP_UNCERTAIN : 0));
 	/* A supervisor that got the application from an older release has no result yet. */
-	if (said->health == SUPERVISOR_UNASKED)
+	if (status->health == SUPERVISOR_UNASKED)
 		return;
 	v->flags = (uint8_t)((v->flags & ~APP_FAILING) | APP_CHECKED |
-			     (said->health == SUPERVISOR_FAILS ? APP_FAILING : 0));
+			     (status->health == SUPERVISOR_FAILS ? APP_FAILING : 0));
 	memset(v->health_why, 0, sizeof(v->health_why));
-	snprintf(v->health_why, sizeof(v->health_why), "%s", said->health_why);
+	snprintf(v->health_why, sizeof(v->health_why), "%s", status->health_why);
 }
 
 /*
@@ -62,7 +63,7 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_valu
 	    v->state != APP_RUNNING)
 		return false;
 	was = *v;
-	copy_health(v, supervisor_said(k));
+	copy_health(v, supervisor_status(k));
 	v->modes = app_modes(supervisor_hello(k));
 	return v->flags != was.flags || v->modes != was.modes ||
 	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
@@ -102,7 +103,7 @@ void app_health_settle(struct netd *n, const char *name)
 
 void app_health_changed(struct netd *n, const char *name, json_t *event)
 {
-	const char *why = json_string_value(json_object_get(event, "why"));
+	const char *why = field_string(event, "why");
 
 	if (why && *why)
 		log_warn("application %s failed its health check: %s", name, why);

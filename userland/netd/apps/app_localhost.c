@@ -3,6 +3,7 @@
 #include "app_localhost.h"
 
 #include "apps.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
@@ -29,26 +30,13 @@ enum streams_mode app_localhost_mode(const struct netd *n, const struct app_valu
 	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
 }
 
-static bool has_flag(json_t *said, const char *name)
+uint8_t app_modes(json_t *hello)
 {
-	json_t *flag;
-	size_t i;
+	int tcp = field_contains(hello, "flags", "local-tcp") ? TCP_AUTO : TCP_PLAIN;
 
-	json_array_foreach(json_object_get(said, "flags"), i, flag)
-	{
-		if (strcmp(json_string_value(flag) ?: "", name) == 0)
-			return true;
-	}
-	return false;
-}
-
-uint8_t app_modes(json_t *said)
-{
-	int tcp = has_flag(said, "local-tcp") ? TCP_AUTO : TCP_PLAIN;
-
-	if (has_flag(said, "local-tcp-spin"))
+	if (field_contains(hello, "flags", "local-tcp-spin"))
 		tcp = TCP_SPIN;
-	return (uint8_t)(tcp | (has_flag(said, "follows") ? MODES_HOME_ONLY : 0));
+	return (uint8_t)(tcp | (field_contains(hello, "flags", "follows") ? MODES_HOME_ONLY : 0));
 }
 
 void app_localhost_json(const struct netd *n, const struct app_value *v, json_t *to)

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "apps.h"
 #include "userland/netd/ctl/ctl.h"
@@ -169,8 +170,8 @@ void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int6
 
 static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *app = json_string_value(json_object_get(request, "app"));
-	json_int_t lines = json_integer_value(json_object_get(request, "lines"));
+	const char *app = field_string(request, "app");
+	json_int_t lines = field_int(request, "lines");
 	json_t *answer = app && lines >= 0 ? tail(app, (size_t)lines) : NULL;
 
 	(void)arg;

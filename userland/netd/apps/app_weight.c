@@ -93,10 +93,11 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 void app_weight_settle(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
-	const struct supervisor_said *said = supervisor_said(k);
+	const struct supervisor_status *status = supervisor_status(k);
 	struct app_value v;
 
-	if (said->record && objects_app(&n->sets, name, &v, NULL) && v.share && v.share - 1 != said->weight)
+	if (status->record && objects_app(&n->sets, name, &v, NULL) && v.share &&
+	    v.share - 1 != status->weight)
 		supervisor_call(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
 				SUPERVISOR_MS, supervisor_ignore, NULL);
 }

@@ -14,11 +14,12 @@
 #include "app_health.h"
 #include "app_weight.h"
 #include "constraints.h"
-#include "freeze.h"
+#include "freeze_cmd.h"
 #include "supervisors.h"
 #include "underway.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
@@ -56,7 +57,7 @@ void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const cha
 
 	if (!k || !objects_app(&n->sets, name, &v, NULL))
 		return;
-	fatal = supervisor_said(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
+	fatal = supervisor_status(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
 	supervisor_call(k,
 			json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
 				  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
@@ -67,10 +68,10 @@ void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const cha
 
 void apps_tell_source(struct netd *n, struct supervisor *k, bool node)
 {
-	const struct supervisor_said *said = supervisor_said(k);
+	const struct supervisor_status *status = supervisor_status(k);
 
-	if (said->source_node && said->cgroup_id)
-		ephemeral_ports_group(n->datapath, said->cgroup_id, node);
+	if (status->source_node && status->cgroup_id)
+		ephemeral_ports_group(n->datapath, status->cgroup_id, node);
 }
 
 /* A node running an older release may have left the home field empty or cleared it. */
@@ -120,10 +121,10 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 
 static void log_exit(const char *name, json_t *event)
 {
-	int sig = (int)json_integer_value(json_object_get(event, "signal"));
-	int status = (int)json_integer_value(json_object_get(event, "status"));
+	int sig = (int)field_int(event, "signal");
+	int status = (int)field_int(event, "status");
 
-	if (json_is_true(json_object_get(event, "oom")))
+	if (field_true(event, "oom"))
 		log_err("application %s was killed by the kernel's OOM killer", name);
 	else if (sig)
 		log_warn("application %s was killed by signal %d (%s)", name, sig, strsignal(sig));
@@ -135,7 +136,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 {
 	struct netd *n = arg;
 
-	if (what == SUPERVISOR_SAYS_EXITED) {
+	if (what == SUPERVISOR_EVENT_EXITED) {
 		json_t *publish = json_copy(event);
 
 		log_exit(supervisor_name(k), event);
@@ -144,9 +145,9 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 		if (decide_name_action(n, supervisor_name(k), NAME_EXITED) == NAME_ENDS)
 			apps_release(n, supervisor_name(k));
 	}
-	if (what == SUPERVISOR_SAYS_HEALTH)
+	if (what == SUPERVISOR_EVENT_HEALTH)
 		app_health_changed(n, supervisor_name(k), event);
-	else if (what == SUPERVISOR_SAYS_UNPAUSED)
+	else if (what == SUPERVISOR_EVENT_UNPAUSED)
 		freeze_settle(n, supervisor_name(k));
 	else
 		n->apps->events->event(n, k, what, event);
@@ -159,7 +160,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 static void kill_orphan(struct supervisor *k)
 {
 	log_warn("application %s was killed together with its supervisor", supervisor_name(k));
-	if (app_cgroup_contains(supervisor_name(k), (pid_t)supervisor_said(k)->pid))
+	if (app_cgroup_contains(supervisor_name(k), (pid_t)supervisor_status(k)->pid))
 		app_cgroup_kill(supervisor_name(k));
 }
 
@@ -293,7 +294,7 @@ static void undrain_supervisor(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
 
-	if (supervisor_state(k) == SUPERVISOR_MOVED && supervisor_said(k)->record &&
+	if (supervisor_state(k) == SUPERVISOR_MOVED && supervisor_status(k)->record &&
 	    !member_drained(n->member, member_self(n->member)))
 		supervisor_call(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS, supervisor_ignore,
 				NULL);

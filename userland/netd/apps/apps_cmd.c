@@ -17,6 +17,7 @@
 #include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -211,9 +212,9 @@ static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *name = json_string_value(json_object_get(request, "app"));
+	const char *name = field_string(request, "app");
 	struct supervisor *k = name ? supervisors_find(n->apps->supervisors, name) : NULL;
-	const char *op = json_string_value(json_object_get(request, "op"));
+	const char *op = field_string(request, "op");
 
 	(void)from;
 	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs"))) {
@@ -225,7 +226,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
 {
-	const char *name = json_string_value(json_object_get(args, "app"));
+	const char *name = field_string(args, "app");
 	const struct kddm_object *queued = name ? job_entry(n, name) : NULL;
 	struct app_value v = {.node = queued ? (uint16_t)queued->owner : 0};
 	json_t *request;

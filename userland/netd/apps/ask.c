@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -17,8 +18,8 @@ struct ask {
 
 static void on_node_reply(void *arg, int status, json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
-	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
+	const char *error = field_string(answer, "error");
+	const char *remedy = field_string(answer, "remedy");
 	struct ask *a = arg;
 
 	if (status < 0)

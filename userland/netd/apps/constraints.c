@@ -10,6 +10,7 @@
 #include "supervisors.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -105,7 +106,7 @@ json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, 
 	struct app_value v;
 
 	/* An application that is on the way to its --data directories was checked when it was started. */
-	if (!objects_app(&n->sets, app, &v, NULL) || *supervisor_said(k)->data_node)
+	if (!objects_app(&n->sets, app, &v, NULL) || *supervisor_status(k)->data_node)
 		return NULL;
 	verdict = constraints_check(n, app, &v.rules, RULES_MIGRATE, node, entry);
 	if (verdict == RULES_NOT_APART && member_drained(n->member, v.node))
@@ -329,7 +330,7 @@ void constraints_settle(struct netd *n, const char *app)
 
 static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *only = json_string_value(json_object_get(args, "app"));
+	const char *only = field_string(args, "app");
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
 	struct netd *n = arg;
@@ -353,7 +354,7 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 
 static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *app = json_string_value(json_object_get(args, "app")) ?: "";
+	const char *app = field_text(args, "app");
 	json_t *given = json_object_get(args, "rules");
 	struct app_rules rules = {0};
 	const char *wrong = app_rules_parse(given, &rules);

@@ -12,6 +12,7 @@
 #include "app_cgroup.h"
 #include "supervisors.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/answer.h"
@@ -177,8 +178,8 @@ static void on_nodes_replied(void *arg, json_t *answers)
 
 	json_array_foreach(a->apps, i, app)
 	{
-		const char *node = json_string_value(json_object_get(app, "node")) ?: "";
-		const char *name = json_string_value(json_object_get(app, "app")) ?: "";
+		const char *node = field_text(app, "node");
+		const char *name = field_text(app, "app");
 		json_t *files = json_object_get(json_object_get(answers, node), name);
 
 		if (json_is_array(files))

@@ -16,6 +16,7 @@
 #include "constraints.h"
 #include "supervisors.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
@@ -139,7 +140,7 @@ static void start_fail(struct start *s, int code, const char *remedy, const char
 static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
-	const char *why = json_string_value(json_object_get(error, "error"));
+	const char *why = field_string(error, "error");
 
 	if (status < 0 || error) {
 		apps_release(s->netd, s->name);
@@ -147,8 +148,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	s->value.modes = app_modes(ok);
-	apps_publish_as(s->netd, s->name, &s->value,
-			(uint32_t)json_integer_value(json_object_get(ok, "pid")));
+	apps_publish_as(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
 	ctl_ok(s->request, json_pack("[{ssss}]", "app", s->name, "node",
 				     member_name(s->netd->member, member_self(s->netd->member))));
 	start_free(s);
@@ -208,7 +208,8 @@ static void start_prepare(struct start *s)
 static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
-	const char *data_node = supervisor_said(supervisors_find(n->apps->supervisors, s->socket))->data_node;
+	const char *data_node =
+		supervisor_status(supervisors_find(n->apps->supervisors, s->socket))->data_node;
 
 	if (s->again)
 		return RULES_ALLOW;
@@ -510,8 +511,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 /* A job was checked when it was submitted, and a waiting standby before netd restarted. */
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
-	return apps_settled(n) && !rules->job && !json_is_true(json_object_get(args, "again")) &&
-	       !json_is_true(json_object_get(args, "waited")) && !constraints_nodes_exist(n, r, rules);
+	return apps_settled(n) && !rules->job && !field_true(args, "again") && !field_true(args, "waited") &&
+	       !constraints_nodes_exist(n, r, rules);
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
@@ -656,8 +657,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
 		      (by_client ? APP_CLIENT : 0);
 	value.share = (uint16_t)share;
-	value.caller =
-		(uint16_t)member_find(n->member, json_string_value(json_object_get(args, "origin")) ?: "");
+	value.caller = (uint16_t)member_find(n->member, field_text(args, "origin"));
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
 		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
@@ -666,8 +666,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	if (!again && (share || app_rules_strict(&value.rules)))
 		start_when_supported(n, r, socket, name, &value);
 	else
-		start_begin(n, r, socket, name, &value, again,
-			    json_string_value(json_object_get(args, "former_home")));
+		start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
 }
 
 void starts_start(struct netd *n)

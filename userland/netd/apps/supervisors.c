@@ -23,6 +23,7 @@
 #include <uv.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/netd.h"
@@ -44,7 +45,7 @@ struct supervisor {
 	struct jsonline line;
 	uv_poll_t poll;
 	json_t *hello; /* NULL until the hello arrives */
-	struct supervisor_said said;
+	struct supervisor_status status;
 	struct supervisor_request *requests;
 	json_int_t last_id;
 };
@@ -69,21 +70,21 @@ json_t *supervisor_hello(const struct supervisor *k)
 	return k ? k->hello : NULL;
 }
 
-const struct supervisor_said *supervisor_said(const struct supervisor *k)
+const struct supervisor_status *supervisor_status(const struct supervisor *k)
 {
-	static const struct supervisor_said nothing = {.origin = "", .data_node = "", .health_why = ""};
+	static const struct supervisor_status nothing = {.origin = "", .data_node = "", .health_why = ""};
 
-	return k && k->hello ? &k->said : &nothing;
+	return k && k->hello ? &k->status : &nothing;
 }
 
 enum supervisor_state supervisor_state(const struct supervisor *k)
 {
-	return supervisor_said(k)->state;
+	return supervisor_status(k)->state;
 }
 
 #define X(state, name) [state] = name,
 static const char *const state_names[] = {[SUPERVISOR_UNKNOWN] = "unknown", SUPERVISOR_STATES(X)};
-static const char *const event_names[] = {[SUPERVISOR_SAYS_UNKNOWN] = "", SUPERVISOR_EVENTS(X)};
+static const char *const event_names[] = {[SUPERVISOR_EVENT_UNKNOWN] = "", SUPERVISOR_EVENTS(X)};
 #undef X
 
 const char *supervisor_state_name(enum supervisor_state state)
@@ -94,7 +95,7 @@ const char *supervisor_state_name(enum supervisor_state state)
 /* Returns the index in `names` of the string o[key], or 0 if it is not listed. */
 static unsigned int lookup_name(json_t *o, const char *key, const char *const *names, size_t n)
 {
-	const char *name = json_string_value(json_object_get(o, key));
+	const char *name = field_string(o, key);
 
 	for (unsigned int i = 1; name && i < n; i++)
 		if (strcmp(name, names[i]) == 0)
@@ -102,28 +103,9 @@ static unsigned int lookup_name(json_t *o, const char *key, const char *const *n
 	return 0;
 }
 
-static bool hello_bool(json_t *hello, const char *key)
-{
-	return json_is_true(json_object_get(hello, key));
-}
-
-static bool has_flag(json_t *hello, const char *name)
-{
-	json_t *flag;
-	size_t i;
-
-	json_array_foreach(json_object_get(hello, "flags"), i, flag)
-	{
-		if (strcmp(json_string_value(flag) ?: "", name) == 0)
-			return true;
-	}
-	return false;
-}
-
 static enum supervisor_health read_health(json_t *hello)
 {
-	const char *state = json_string_value(json_object_get(json_object_get(hello, "health"), "state"))
-				    ?: "";
+	const char *state = field_text(json_object_get(hello, "health"), "state");
 
 	return !strcmp(state, "ok")	   ? SUPERVISOR_SERVES
 	       : !strcmp(state, "failing") ? SUPERVISOR_FAILS
@@ -134,31 +116,31 @@ static void parse_status(struct supervisor *k)
 {
 	json_t *h = k->hello, *health = json_object_get(h, "health");
 
-	k->said = (struct supervisor_said){
+	k->status = (struct supervisor_status){
 		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
 		.health = read_health(h),
-		.health_why = json_string_value(json_object_get(health, "why")) ?: "",
-		.uncertain = hello_bool(health, "uncertain"),
-		.weight = (int)json_integer_value(json_object_get(h, "weight")),
-		.record = hello_bool(h, "record"),
-		.pid = (uint32_t)json_integer_value(json_object_get(h, "pid")),
-		.cgroup_id = (uint64_t)json_integer_value(json_object_get(h, "cgroup_id")),
-		.origin = json_string_value(json_object_get(h, "origin")) ?: "",
-		.data_node = json_string_value(json_object_get(h, "data_node")) ?: "",
+		.health_why = field_text(health, "why"),
+		.uncertain = field_true(health, "uncertain"),
+		.weight = (int)field_int(h, "weight"),
+		.record = field_true(h, "record"),
+		.pid = (uint32_t)field_int(h, "pid"),
+		.cgroup_id = (uint64_t)field_int(h, "cgroup_id"),
+		.origin = field_text(h, "origin"),
+		.data_node = field_text(h, "data_node"),
 		.data = json_array_size(json_object_get(h, "data")) > 0,
-		.source_node = has_flag(h, "source-node"),
-		.undecided = hello_bool(h, "undecided"),
-		.rounds = hello_bool(h, "rounds"),
-		.conns = hello_bool(h, "conns"),
-		.early = hello_bool(h, "early"),
-		.awaits = hello_bool(h, "awaits"),
-		.share = hello_bool(h, "share"),
-		.still = hello_bool(h, "still"),
-		.alone = hello_bool(h, "alone"),
-		.permits = hello_bool(h, "permits"),
-		.groups = hello_bool(h, "groups"),
-		.program = hello_bool(h, "program"),
-		.streams = hello_bool(h, "streams"),
+		.source_node = field_contains(h, "flags", "source-node"),
+		.undecided = field_true(h, "undecided"),
+		.rounds = field_true(h, "rounds"),
+		.conns = field_true(h, "conns"),
+		.early = field_true(h, "early"),
+		.awaits = field_true(h, "awaits"),
+		.share = field_true(h, "share"),
+		.still = field_true(h, "still"),
+		.alone = field_true(h, "alone"),
+		.permits = field_true(h, "permits"),
+		.groups = field_true(h, "groups"),
+		.program = field_true(h, "program"),
+		.streams = field_true(h, "streams"),
 	};
 }
 
@@ -246,7 +228,7 @@ void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int
 		if (fd >= 0)
 			json_object_set_new(request, "fd", json_true());
 		err = jsonline_send_now(&k->line, request, &fd, fd >= 0);
-		if (err == -EMSGSIZE && (fd < 0 || k->said.program))
+		if (err == -EMSGSIZE && (fd < 0 || k->status.program))
 			err = send_long(k, request, fd);
 	}
 	json_decref(request);
@@ -285,7 +267,7 @@ void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error)
 
 static void supervisor_answer(struct supervisor *k, json_t *line)
 {
-	json_int_t id = json_integer_value(json_object_get(line, "id"));
+	json_int_t id = field_int(line, "id");
 	static const char *const kept[] = {"state",	"pid",	     "origin", "home",
 					   "data_node", "cgroup_id", "flags",  "weight"};
 	json_t *ok = json_object_get(line, "ok");
@@ -333,7 +315,7 @@ static void supervisor_close(struct supervisor *k)
 
 static int supervisor_hello_line(struct supervisor *k, json_t *hello)
 {
-	const char *name = json_string_value(json_object_get(hello, "name"));
+	const char *name = field_string(hello, "name");
 
 	if (k->hello || !name || strcmp(name, k->name) != 0)
 		return -EPROTO;

@@ -66,7 +66,7 @@ enum supervisor_health {
  * The supervisor's most recently reported status; see lib/proto/supervisor.h. Missing strings are "". The
  * structure and its strings are borrowed.
  */
-struct supervisor_said {
+struct supervisor_status {
 	enum supervisor_state state;
 	enum supervisor_health health;
 	uint32_t pid;
@@ -81,7 +81,7 @@ struct supervisor_said {
 	bool rounds, conns, early, awaits, share, still, alone, permits, groups, program, streams, record;
 };
 /* Returns an empty status if `k` is NULL. */
-const struct supervisor_said *supervisor_said(const struct supervisor *k);
+const struct supervisor_status *supervisor_status(const struct supervisor *k);
 enum supervisor_state supervisor_state(const struct supervisor *k);
 const char *supervisor_state_name(enum supervisor_state state);
 /*

@@ -109,7 +109,7 @@ static const struct step *const steps[] = {
 	/* checkpoint_keep.c: only if connections are kept. */
 	&checkpoint_hold, /* put the ports on hold in one log entry */
 	&checkpoint_held, /* wait until this node queues their packets */
-	/* checkpoint_pause.c: while the application is frozen. */
+	/* checkpoint_freeze.c: while the application is frozen. */
 	&checkpoint_dump,   /* freeze and dump */
 	&checkpoint_resume, /* may thaw the application; steps that need it frozen must come earlier */
 	&checkpoint_copies, /* copy executables and libraries (checkpoint_copies.c) */
@@ -150,7 +150,7 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	c->netd = n;
 	c->call = call;
 	c->then = checkpoint_then(leave, keep_s,
-				  supervisor_said(supervisors_find(apps_supervisors(n->apps), app))->share);
+				  supervisor_status(supervisors_find(apps_supervisors(n->apps), app))->share);
 	c->keep_s = (unsigned int)keep_s;
 	c->versions = versions;
 	snprintf(c->app, sizeof(c->app), "%s", app);

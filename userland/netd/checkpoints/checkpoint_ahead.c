@@ -4,6 +4,7 @@
  */
 #include "checkpoint_int.h"
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -27,7 +28,7 @@ static bool on_place_reply(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
-	c->number = (unsigned int)json_integer_value(json_object_get(answer, "number"));
+	c->number = (unsigned int)field_int(answer, "number");
 	return true;
 }
 
@@ -67,7 +68,7 @@ static bool request_share(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	if (!supervisor_said(checkpoint_supervisor(c))->share)
+	if (!supervisor_status(checkpoint_supervisor(c))->share)
 		return false;
 	return steps_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
 }
@@ -77,7 +78,7 @@ static bool on_share_reply(void *arg, json_t *answer)
 	struct checkpoint *c = arg;
 
 	c->shared = json_incref(answer);
-	c->rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+	c->rounds = (unsigned int)field_int(answer, "rounds");
 	return true;
 }
 
@@ -90,16 +91,16 @@ const struct step checkpoint_share = {
 static bool request_predump(void *arg)
 {
 	struct checkpoint *c = arg;
-	bool tracks = json_is_true(json_object_get(c->checked, "tracks"));
+	bool tracks = field_true(c->checked, "tracks");
 	json_t *request;
 
-	if (c->then != THEN_RUNS || !json_is_true(json_object_get(c->shared, "links")) ||
-	    (!tracks && !supervisor_said(checkpoint_supervisor(c))->data))
+	if (c->then != THEN_RUNS || !field_true(c->shared, "links") ||
+	    (!tracks && !supervisor_status(checkpoint_supervisor(c))->data))
 		return false;
 	request = checkpoint_request(c, "round");
 	json_object_set_new(request, "keep", json_true());
 	json_object_set_new(request, "memory", json_boolean(tracks));
-	json_object_set_new(request, "limit_ms", json_integer(pause_limit_ms(c->netd)));
+	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(c->netd)));
 	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
@@ -107,7 +108,7 @@ static bool on_predump_done(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
-	c->bytes = json_integer_value(json_object_get(answer, "bytes"));
+	c->bytes = field_int(answer, "bytes");
 	c->rounds++;
 	return true;
 }
@@ -127,7 +128,7 @@ static bool send_notice(void *arg)
 	json_t *request;
 
 	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
-	if (json_integer_value(json_object_get(c->checked, "notices")) <= 0)
+	if (field_int(c->checked, "notices") <= 0)
 		return false;
 	request = move_notice_request(c->netd, "saving", member_self(c->netd->member), &ms);
 	return steps_supervisor(&c->steps, request, ms);

@@ -82,7 +82,7 @@ static bool start_file_copy(void *arg)
 
 	for (size_t i = 0; i < c->program.n; i++)
 		bytes += c->program.list[i].size;
-	pause_until(c->pause, bytes * PAUSE_DISK, "the executables and libraries are copied");
+	freeze_watch_until(c->pause, bytes * FREEZE_DISK_FACTOR, "the executables and libraries are copied");
 	return steps_work(&c->steps, copy_program, c);
 }
 

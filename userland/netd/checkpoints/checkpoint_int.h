@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * State of a checkpoint in progress. Private to checkpoint.c (request and step order), checkpoint_ahead.c,
- * checkpoint_copies.c, checkpoint_pause.c and checkpoint_keep.c (steps), and checkpoint_outcome.c
+ * checkpoint_copies.c, checkpoint_freeze.c and checkpoint_keep.c (steps), and checkpoint_outcome.c
  * (completion). Used on the event loop thread.
  */
 #ifndef SSI_CHECKPOINT_INT_H
@@ -10,7 +10,7 @@
 #include "checkpoint.h"
 #include "checkpoint_decide.h"
 #include "checkpoint_program.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/moves/move.h"
@@ -45,7 +45,7 @@ struct checkpoint {
 	uint64_t copied;	      /* bytes of those files copied */
 	json_int_t bytes;
 	json_t *error; /* reason for the rollback, reported once the application has resumed */
-	struct pause *pause;
+	struct freeze_watch *pause;
 	char overdue[256]; /* timeout message, "" if there was no timeout */
 	uint64_t t_freeze;
 	double frozen_ms;
@@ -57,7 +57,7 @@ extern const struct step checkpoint_place, checkpoint_check, checkpoint_share, c
 /* Build {"op":op,"dir":…,"rounds":…}, a supervisor request that operates on the images. */
 json_t *checkpoint_request(const struct checkpoint *c, const char *op);
 
-/* checkpoint_pause.c */
+/* checkpoint_freeze.c */
 extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_resume_late,
 	checkpoint_notify_origin, checkpoint_discard, checkpoint_thaw;
 

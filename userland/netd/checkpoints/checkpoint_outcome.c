@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -30,7 +31,7 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 	if (c->then == THEN_KEEPS)
 		datapath_hold_release(c->netd->datapath, c->app);
 	underway_end(&c->underway);
-	pause_end(&c->pause);
+	freeze_watch_end(&c->pause);
 	claims_recheck_app(c->netd->claims, c->app);
 	peer_call_answer(c->call, losses_end(c->app, answer));
 	json_decref(c->checked);
@@ -101,6 +102,6 @@ void checkpoint_step_failed(void *arg, const char *what, int status, json_t *err
 						"pause_ms`",
 						"%s: %s", what, c->overdue));
 	else
-		checkpoint_fail(c, answer_error(json_string_value(json_object_get(error, "remedy")), "%s: %s",
-						what, answer_why(status, error)));
+		checkpoint_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
+						answer_why(status, error)));
 }

@@ -12,6 +12,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/host/store/file_store.h"
 #include "userland/netd/paths.h"
@@ -95,14 +96,14 @@ json_t *checkpoint_program_save(const struct program_files *files, const char *i
 
 static int store_file(int from, json_t *file)
 {
-	const char *digest = json_string_value(json_object_get(file, "digest"));
-	const char *path = json_string_value(json_object_get(file, "path"));
+	const char *digest = field_string(file, "digest");
+	const char *path = field_string(file, "path");
 	const struct file_store_new f = {
 		.digest = digest,
 		.path = path,
-		.mode = (mode_t)json_integer_value(json_object_get(file, "mode")) & ALLPERMS,
-		.size = (uint64_t)json_integer_value(json_object_get(file, "size")),
-		.closed = json_is_true(json_object_get(file, "closed")),
+		.mode = (mode_t)field_int(file, "mode") & ALLPERMS,
+		.size = (uint64_t)field_int(file, "size"),
+		.closed = field_true(file, "closed"),
 	};
 	_close_ int fd = -1;
 
@@ -122,7 +123,7 @@ int checkpoint_program_load(const char *version, json_t *program, json_t *send, 
 	json_array_foreach(send, i, place)
 	{
 		f = json_array_get(program, (size_t)json_integer_value(place));
-		*file = json_string_value(json_object_get(f, "path")) ?: "";
+		*file = field_text(f, "path");
 		err = store_file(from, f);
 		if (err)
 			break;
@@ -152,7 +153,7 @@ json_t *checkpoint_program_names(json_t *program, json_t *there)
 
 	json_array_foreach(program, i, f)
 	{
-		const char *name = json_string_value(json_object_get(f, "name"));
+		const char *name = field_string(f, "name");
 		json_t *place = json_array_get(there, i);
 
 		if (name && json_is_string(place) && strcmp(json_string_value(place), name) != 0)

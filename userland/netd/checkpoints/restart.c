@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -71,7 +72,7 @@ static const struct steps_sequence restart_sequence = {steps, restart_done, rest
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *dir = json_string_value(json_object_get(request, "dir"));
+	const char *dir = field_string(request, "dir");
 	struct restart *r = dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r))
 										: NULL;
 	json_t *refused = restart_refuse(n);

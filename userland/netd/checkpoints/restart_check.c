@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/losses.h"
@@ -64,7 +65,7 @@ static json_t *refuse_name(struct restart *r, const char *app)
 static bool examined(void *arg, json_t *answer)
 {
 	struct restart *r = arg;
-	const char *app = json_string_value(json_object_get(r->dir.manifest, "app"));
+	const char *app = field_string(r->dir.manifest, "app");
 	json_t *refused = *r->dir.error ? answer_error(r->dir.remedy, "%s", r->dir.error)
 					: refuse_name(r, app);
 
@@ -197,10 +198,9 @@ static bool renew(void *arg)
 
 	if (!b)
 		return false;
-	r->connections = (int)json_integer_value(json_object_get(kept, "connections"));
-	r->kept_since_ms = (uint64_t)json_integer_value(json_object_get(kept, "since_ms"));
-	r->kept_until_ms =
-		r->kept_since_ms + (uint64_t)json_integer_value(json_object_get(kept, "seconds")) * 1000;
+	r->connections = (int)field_int(kept, "connections");
+	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
+	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
 	there = datapath_kept_renew(n->datapath, b, r->app, r->kept_since_ms, datapath_unix_ms() + RENEW_MS);
 	if (there > 0 && there == r->connections &&
 	    datapath_kept_ports(n->datapath, b, r->app, r->kept_since_ms) == 0) {
@@ -272,10 +272,10 @@ static void describe(struct restart *r, struct app_value *v)
 				.state = APP_STARTING,
 				.flags = APP_DETACHED,
 				.modes = app_modes(desc),
-				.uid = (uint32_t)json_integer_value(json_object_get(desc, "uid")),
+				.uid = (uint32_t)field_int(desc, "uid"),
 				.since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
 	constraints_read(desc, &v->rules);
-	snprintf(v->home, sizeof(v->home), "%s", json_string_value(json_object_get(desc, "home")) ?: "");
+	snprintf(v->home, sizeof(v->home), "%s", field_text(desc, "home"));
 	json_array_foreach(json_object_get(desc, "cmd"), i, word)
 	{
 		snprintf(v->cmd + len, sizeof(v->cmd) - len, "%s%s", i ? " " : "",

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/sets/objects.h"
 #include "userland/lib/proto/manifest.h"
 #include "userland/lib/util/safe_path.h"
@@ -97,7 +98,7 @@ static bool examine_images(struct restart_dir *d, const char *below, json_t *rou
 			return reject(d, "restore another version",
 				      "the checkpoint %.300s is incomplete: %.64s%s is missing", d->from,
 				      name, of);
-		if (!S_ISREG(st.st_mode) || st.st_size != json_integer_value(json_object_get(image, "size")))
+		if (!S_ISREG(st.st_mode) || st.st_size != field_int(image, "size"))
 			return reject(d, "restore another version",
 				      "the checkpoint %.300s is damaged: %.64s%s has the wrong size or type",
 				      d->from, name, of);
@@ -134,15 +135,14 @@ static bool examine_manifest(struct restart_dir *d)
 	if (!json_object_get(d->manifest, "netssi"))
 		return reject(d, remedy, "%.300s is not a netssi checkpoint, or its manifest is damaged",
 			      d->from);
-	format = json_integer_value(json_object_get(d->manifest, "netssi"));
+	format = field_int(d->manifest, "netssi");
 	if (format < 1 || format > CKPT_FORMAT)
 		return reject(d, "restore it with the release that created it",
 			      "%.300s has an unsupported checkpoint format", d->from);
-	app = json_string_value(json_object_get(d->manifest, "app"));
+	app = field_string(d->manifest, "app");
 	desc = json_object_get(d->manifest, "desc");
 	if (!app || !*app || strlen(app) >= APP_NAME_MAX || strchr(app, '/') || strchr(app, '@') ||
-	    strcmp(json_string_value(json_object_get(desc, "name")) ?: "", app) ||
-	    !json_array_size(json_object_get(desc, "cmd")) ||
+	    strcmp(field_text(desc, "name"), app) || !json_array_size(json_object_get(desc, "cmd")) ||
 	    !json_object_size(json_object_get(d->manifest, "images")))
 		return reject(d, remedy, "the manifest of %.300s is damaged", d->from);
 	return examine_rounds(d);

@@ -10,7 +10,7 @@
 #include "checkpoint.h"
 #include "checkpoint_decide.h"
 #include "restart_dir.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/moves/move.h"
@@ -35,7 +35,7 @@ struct restart {
 	int renewed;	 /* kept connections reserved for this restore: all or 0 */
 	uint32_t pid;
 	json_t *error; /* overrides the failed step's default error */
-	struct pause *pause;
+	struct freeze_watch *pause;
 	char overdue[256]; /* timeout message, "" if there was no timeout */
 };
 

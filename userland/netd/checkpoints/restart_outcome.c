@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -47,7 +48,7 @@ static void finish_restore(struct restart *r, json_t *answer)
 		p = &(*p)->next;
 	*p = r->next;
 	underway_end(&r->underway);
-	pause_end(&r->pause);
+	freeze_watch_end(&r->pause);
 	claims_recheck_app(r->netd->claims, r->app);
 	peer_call_answer(r->call, r->underway.app ? losses_end(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
@@ -116,7 +117,7 @@ void restart_fail(struct restart *r, json_t *error)
 void restart_step_failed(void *arg, const char *what, int status, json_t *error)
 {
 	struct restart *r = arg;
-	const char *remedy = json_string_value(json_object_get(error, "remedy"));
+	const char *remedy = field_string(error, "remedy");
 
 	if (r->error)
 		restart_fail(r, take_ptr(r->error));

@@ -10,6 +10,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/queued.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -98,9 +99,10 @@ static bool load(void *arg)
 	struct restart *r = arg;
 	json_t *request = move_image_request("load", r->app);
 
-	r->pause = pause_begin(r->netd, r->app, PAUSE_RESTART,
-			       json_string_value(json_object_get(request, "dir")), on_pause_timeout, r);
-	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "%s has been read", r->dir.from);
+	r->pause = freeze_watch_begin(r->netd, r->app, FREEZE_FOR_RESTART, field_string(request, "dir"),
+				      on_pause_timeout, r);
+	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR, "%s has been read",
+			   r->dir.from);
 	json_object_set_new(request, "from", json_string(r->dir.from));
 	json_object_set_new(request, "program",
 			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
@@ -112,7 +114,7 @@ static bool loaded(void *arg, json_t *answer)
 {
 	struct restart *r = arg;
 
-	r->dir.bytes = json_integer_value(json_object_get(answer, "bytes"));
+	r->dir.bytes = field_int(answer, "bytes");
 	return true;
 }
 
@@ -128,7 +130,8 @@ static bool restore(void *arg)
 
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
-	pause_until(r->pause, (uint64_t)r->dir.bytes * PAUSE_DISK, "CRIU has restored the application");
+	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
+			   "CRIU has restored the application");
 	return steps_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
@@ -143,7 +146,7 @@ static bool resume(void *arg)
 	 * they expired.
 	 */
 	move_images_queued(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
-	pause_until(r->pause, 0, "the application is running");
+	freeze_watch_until(r->pause, 0, "the application is running");
 	return steps_supervisor(
 		&r->steps, json_pack("{ss ss}", "op", "resume", "node", member_self_name(r->netd->member)),
 		MOVE_BULK_MS);
@@ -153,7 +156,7 @@ static bool resumed(void *arg, json_t *answer)
 {
 	struct restart *r = arg;
 
-	r->pid = (uint32_t)json_integer_value(json_object_get(answer, "pid"));
+	r->pid = (uint32_t)field_int(answer, "pid");
 	apps_publish(r->netd, r->app, r->pid);
 	return true;
 }

@@ -154,16 +154,10 @@ static bool app_is_remote(const struct claims *c, const char *app)
 	return objects_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
 }
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 /* The process name may have changed since the event, through exec or at the end of a restore. */
 static void refresh_comm(struct claims_sock *s)
 {
-	_cleanup_(close_file) FILE *f = NULL;
+	_fclose_ FILE *f = NULL;
 	char path[64];
 
 	snprintf(path, sizeof(path), "/proc/%u/comm", s->pid);

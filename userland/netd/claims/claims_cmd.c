@@ -11,6 +11,7 @@
 
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
@@ -409,7 +410,7 @@ static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 
 static void report_not_released(struct pin *p, int status, json_t *answer)
 {
-	uint16_t used = (uint16_t)json_integer_value(json_object_get(answer, "used"));
+	uint16_t used = (uint16_t)field_int(answer, "used");
 	struct netd *n = p->c->netd;
 	const char *lessee = used ? member_name(n->member, ephemeral_ports_lessee(n->datapath, used)) : "";
 
@@ -432,7 +433,7 @@ static void on_release_reply(void *arg, int status, json_t *answer)
 {
 	struct pin *p = arg;
 
-	if (status || !json_is_true(json_object_get(answer, "given")))
+	if (status || !field_true(answer, "given"))
 		report_not_released(p, status, answer);
 	if (--p->asked)
 		return;

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/peers/peer.h"
@@ -72,8 +73,7 @@ static void on_reply(void *arg, int status, json_t *answer)
 		free(l);
 		return;
 	}
-	claims_rule_lent_reply(&l->loan, status, json_is_true(json_object_get(answer, "given")),
-			       uv_now(c->netd->loop));
+	claims_rule_lent_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
 	if (status)
 		return;
 	for (s = c->by_port[l->port % CLAIMS_CHAINS]; s; s = s->next_port)

@@ -24,17 +24,10 @@
 #define GROUPS_KNOWN 64
 #define FIRST_PID_NS 0xEFFFFFFC /* inode of the initial PID namespace */
 
-/* ---- cgroups ---- */
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 /* Returns true if the cgroup `id` (the inode number of its directory) is at or below `path`. */
 static bool group_below(const char *path, uint64_t id, int depth)
 {
-	_cleanup_(close_dir) DIR *dir = NULL;
+	_closedir_ DIR *dir = NULL;
 	char sub[PATH_MAX];
 	struct dirent *e;
 	struct stat st;
@@ -68,7 +61,7 @@ static bool scope_name(const char *dir, char app[APP_NAME_MAX])
 static bool app_of_group(uint64_t id, char app[APP_NAME_MAX])
 {
 	const char *root = cgroup_root();
-	_cleanup_(close_dir) DIR *dir = NULL;
+	_closedir_ DIR *dir = NULL;
 	char slice[PATH_MAX], path[PATH_MAX];
 	struct dirent *e;
 

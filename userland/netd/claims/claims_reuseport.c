@@ -59,16 +59,10 @@ static struct listed *find_unreferenced(struct list *l, uint64_t inode)
 	return NULL;
 }
 
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 /* Called for each socket of a process, but scans every process only once. */
 static void holder_fn(void *arg, int pid, uint32_t inode)
 {
-	_cleanup_(close_dir) DIR *dir = NULL;
+	_closedir_ DIR *dir = NULL;
 	struct list *l = arg;
 	struct listed *s;
 	struct dirent *e;

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath_groups.h"
 
 #define ASK_MS 2000
@@ -23,8 +24,7 @@ static void on_replies(void *arg, json_t *answers)
 	const char *node, *without = NULL;
 	json_t *answer;
 
-	json_object_foreach(answers, node, answer) if (!json_is_true(json_object_get(answer, ask->what)))
-		without = node;
+	json_object_foreach(answers, node, answer) if (!field_true(answer, ask->what)) without = node;
 	ask->done(ask->arg, answers ? without : "?");
 	free(ask);
 }

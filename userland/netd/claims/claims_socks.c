@@ -168,16 +168,9 @@ void claims_socks_event(struct claims *c, const struct dip_event *ev)
 	}
 }
 
-/* ---- socket dump ---- */
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 static bool is_ephemeral(uint16_t port)
 {
-	_cleanup_(close_file) FILE *f = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re");
+	_fclose_ FILE *f = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re");
 	unsigned int low = 32768, high = 60999;
 
 	if (f && fscanf(f, "%u %u", &low, &high) != 2)

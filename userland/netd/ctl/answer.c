@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "ctl.h"
+#include "userland/lib/util/json_fields.h"
 
 json_t *answer_error(const char *remedy, const char *fmt, ...)
 {
@@ -27,7 +28,7 @@ json_t *answer_error(const char *remedy, const char *fmt, ...)
 const char *answer_why(int status, json_t *error)
 {
 	static char text[512];
-	const char *why = json_string_value(json_object_get(error, "error"));
+	const char *why = field_string(error, "error");
 
 	snprintf(text, sizeof(text), "%s",
 		 why			? why

@@ -13,6 +13,7 @@
 
 #include "ctl_internal.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define GROUP "netssi"
@@ -109,7 +110,7 @@ void ctl_run(struct ctl_request *r)
 
 void ctl_dispatch(struct ctl_request *r, json_t *request)
 {
-	const char *name = json_string_value(json_object_get(request, "cmd"));
+	const char *name = field_string(request, "cmd");
 	json_t *args = json_object_get(request, "args");
 	struct ctl_command *cmd;
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "userland/lib/proto/loss_note.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define LOSSES_MAX 64 /* for each operation; the log has all of them */
@@ -57,8 +58,8 @@ void losses_add(const char *app, json_t *message)
 
 static void extend_error(json_t *answer, json_t *losses)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
-	const char *first = json_string_value(json_object_get(json_array_get(losses, 0), "reason"));
+	const char *error = field_string(answer, "error");
+	const char *first = field_string(json_array_get(losses, 0), "reason");
 
 	if (error)
 		json_object_set_new(answer, "error",

@@ -110,7 +110,7 @@ void datapath_hold_release(struct datapath *dp, const char *app);
  */
 uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
-bool datapath_embryos(const struct datapath *dp);
+bool datapath_pending_conns(const struct datapath *dp);
 /*
  * Sets saved socket data (a lib/proto/queued.h file) to inject on release, ahead of the queued packets. Takes
  * ownership of `queued`.

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/director/front_tunnel.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/mac.h"
@@ -149,7 +150,7 @@ void datapath_nodes_push(struct datapath *dp)
 
 static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *text = json_string_value(json_object_get(request, "mac"));
+	const char *text = field_string(request, "mac");
 	struct datapath *dp = arg;
 	uint8_t mac[6];
 

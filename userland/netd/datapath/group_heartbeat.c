@@ -24,6 +24,7 @@
 #include <sys/param.h>
 
 #include "datapath_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/bpf/dip_groups.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -130,8 +131,7 @@ static void on_reply(void *arg, int status, json_t *answer)
 	json_int_t rings, ms;
 
 	partner->calls--;
-	if (p->dp && p->dp->bpf && partner->state == PARTNER_FORMER &&
-	    json_is_true(json_object_get(answer, "former"))) {
+	if (p->dp && p->dp->bpf && partner->state == PARTNER_FORMER && field_true(answer, "former")) {
 		partner->state = PARTNER_NONE;
 		group_heartbeat_follow(p->dp);
 	}
@@ -216,7 +216,7 @@ static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_
 	 * served as a backup.
 	 */
 	if (dp && dp->bpf && dp->groups.pulse && datapath_groups_current(dp) && from <= NODES_MAX) {
-		if (!json_is_true(json_object_get(request, "former")))
+		if (!field_true(request, "former"))
 			record_heartbeat(dp->groups.pulse, from);
 		if (dp->groups.pulse->of[from].state < PARTNER_UNHEARD)
 			json_object_set_new(answer, "former", json_true());

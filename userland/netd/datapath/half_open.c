@@ -88,9 +88,9 @@ uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size)
 /* ---- target node ---- */
 static struct half *handshakes;
 
-static struct dip_embryo_key key_of(const struct queued *q)
+static struct dip_pending_key key_of(const struct queued *q)
 {
-	struct dip_embryo_key k = {.rport = q->rport, .lport = q->lport, .family = q->family};
+	struct dip_pending_key k = {.rport = q->rport, .lport = q->lport, .family = q->family};
 
 	memcpy(&k.raddr, q->raddr, sizeof(q->raddr));
 	memcpy(&k.laddr, q->laddr, sizeof(q->laddr));
@@ -100,9 +100,9 @@ static struct dip_embryo_key key_of(const struct queued *q)
 /* Returns true if the handshake has completed or timed out. */
 static bool tick(struct datapath *dp, struct half *h)
 {
-	struct dip_embryo_key k = key_of(&h->q);
+	struct dip_pending_key k = key_of(&h->q);
 
-	if (!dp->bpf || !dip_bpf_embryo_has(dp->bpf, &k))
+	if (!dp->bpf || !dip_bpf_pending_has(dp->bpf, &k))
 		return true;
 	if (h->ticks++ >= TICKS)
 		return true;
@@ -122,9 +122,9 @@ static void on_tick(uv_timer_t *t)
 			continue;
 		}
 		if (dp->bpf) {
-			struct dip_embryo_key k = key_of(&h->q);
+			struct dip_pending_key k = key_of(&h->q);
 
-			dip_bpf_embryo_del(dp->bpf, &k);
+			dip_bpf_pending_del(dp->bpf, &k);
 		}
 		*at = h->next;
 		free(h);
@@ -135,10 +135,10 @@ static void on_tick(uv_timer_t *t)
 
 static void expect(struct datapath *dp, const struct queued *q)
 {
-	struct dip_embryo_key k = key_of(q);
+	struct dip_pending_key k = key_of(q);
 	struct half *h = malloc(sizeof(*h));
 
-	if (!h || dip_bpf_embryo_put(dp->bpf, &k, &q->agreed)) {
+	if (!h || dip_bpf_pending_put(dp->bpf, &k, &q->agreed)) {
 		free(h);
 		return;
 	}
@@ -169,7 +169,7 @@ void datapath_half_open_stop(void)
 	}
 }
 
-bool datapath_embryos(const struct datapath *dp)
+bool datapath_pending_conns(const struct datapath *dp)
 {
-	return dp->bpf && dip_bpf_embryo_can(dp->bpf);
+	return dp->bpf && dip_bpf_pending_can(dp->bpf);
 }

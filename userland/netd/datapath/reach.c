@@ -17,6 +17,7 @@
 
 #include "datapath_int.h"
 #include "userland/lib/kernel/tcx.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front_hooks.h"
 #include "userland/netd/host/mac.h"
@@ -176,8 +177,7 @@ static struct reach_fault evaluate(struct series *s, const struct ipaddr *client
 			     v->link.name);
 	if (!s->test.resolves)
 		return (struct reach_fault){};
-	return check_resolution(v, json_is_true(json_object_get(answer, "resolved")),
-				json_string_value(json_object_get(answer, "other")), from);
+	return check_resolution(v, field_true(answer, "resolved"), field_string(answer, "other"), from);
 }
 
 static void watch_interface(struct series *s, bool on)
@@ -222,7 +222,7 @@ static void check_setup(struct series *s)
 
 static void on_answer(void *arg, int status, json_t *answer)
 {
-	const char *from = json_string_value(json_object_get(answer, "from"));
+	const char *from = field_string(answer, "from");
 	struct series *s = arg;
 	struct reach *r = s->reach;
 	struct ipaddr client;

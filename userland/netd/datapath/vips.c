@@ -222,17 +222,11 @@ bool vips_use_link(const struct datapath *dp, const char *ifname)
 	return false;
 }
 
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 /* Detaches the programs from interfaces without a VIP, including those that a previous netd attached. */
 static void detach_unused(struct datapath *dp)
 {
 	static const char *const prefix[] = {"xdp-", "in-", "out-"};
-	_cleanup_(close_dir) DIR *dir = opendir(NETD_BPF_DIR "/links");
+	_closedir_ DIR *dir = opendir(NETD_BPF_DIR "/links");
 	struct dirent *e;
 
 	while (dir && (e = readdir(dir))) {

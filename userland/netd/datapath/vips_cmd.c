@@ -14,6 +14,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -102,7 +103,7 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 
 	json_array_foreach(list, i, item)
 	{
-		if (json_integer_value(json_object_get(item, "index")) != index)
+		if (field_int(item, "index") != index)
 			continue;
 		out = json_deep_copy(item);
 		json_object_set_new(out, "node", json_string(node));
@@ -128,7 +129,7 @@ static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const st
 	json_object_foreach(answers, name, answer)
 	{
 		one = node_state(name, answer, v->index);
-		if (strcmp(json_string_value(json_object_get(one, "state")), "up"))
+		if (strcmp(field_string(one, "state"), "up"))
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
@@ -185,7 +186,7 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 	json_t *req = json_object();
 
 	if (r) {
-		r->given = json_is_true(json_object_get(args, "given"));
+		r->given = field_true(args, "given");
 		datapath_ask(r->dp, 0, "vip-state", req, STATE_MS, list_answered, r);
 	}
 	json_decref(req);
@@ -247,7 +248,7 @@ static bool any_turn_pending(struct request *r, json_t *answers)
 		away |= json_object_get(answer, "error") != NULL;
 		json_array_foreach(json_object_get(answer, "vips"), i, item)
 		{
-			if (!json_is_true(json_object_get(item, "waits")))
+			if (!field_true(item, "waits"))
 				continue;
 			r->turns = true;
 			return true;
@@ -275,8 +276,8 @@ static enum exposure exposure_of(const struct request *r, json_t *answers, json_
 
 	json_array_foreach(json_object_get(o, "nodes"), i, node)
 	{
-		const char *state = json_string_value(json_object_get(node, "state"));
-		const char *name = json_string_value(json_object_get(node, "node"));
+		const char *state = field_string(node, "state");
+		const char *name = field_string(node, "node");
 		bool unanswered = json_object_get(json_object_get(answers, name), "error");
 
 		if (unanswered && !r->changed)
@@ -504,8 +505,8 @@ static void add_checked(void *arg, json_t *answers)
 		error = json_object_get(answer, "error");
 		if (!error)
 			continue;
-		ctl_fail(r->ctl, CTL_FAILED, json_string_value(json_object_get(answer, "remedy")),
-			 "node %s: %s", node, json_string_value(error));
+		ctl_fail(r->ctl, CTL_FAILED, field_string(answer, "remedy"), "node %s: %s", node,
+			 json_string_value(error));
 		free(r);
 		return;
 	}
@@ -529,7 +530,7 @@ static int compare_existing(struct request *r, json_t *args, bool mac_given)
 
 	if (!obj)
 		return 0;
-	if (r->check && json_is_true(json_object_get(args, "deleted"))) {
+	if (r->check && field_true(args, "deleted")) {
 		r->force = true; /* the cluster still answers for the address */
 		return 0;
 	}
@@ -681,13 +682,13 @@ static void datapath_checked(void *arg, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		const char *error = json_string_value(json_object_get(answer, "error"));
-		bool refused = json_is_true(json_object_get(answer, "refused"));
+		const char *error = field_string(answer, "error");
+		bool refused = field_true(answer, "refused");
 
 		if (!error || (!refused && !r->version && !r->value.datapath))
 			continue;
 		ctl_fail(r->ctl, CTL_FAILED,
-			 refused ? json_string_value(json_object_get(answer, "remedy"))
+			 refused ? field_string(answer, "remedy")
 				 : "all nodes must respond and run this release; `datapath` in netd.conf "
 				   "selects the "
 				   "data path of a single node",

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/bpf/dip_module.h"
 
@@ -119,8 +120,7 @@ static void on_datapath_request(void *arg, uint32_t from, json_t *request, struc
 	struct datapath *dp = arg;
 	int err = 0;
 
-	if (!vips_hooks_by_module(dp, json_is_true(json_object_get(request, "netfilter"))) ||
-	    (err = load(dp, call)))
+	if (!vips_hooks_by_module(dp, field_true(request, "netfilter")) || (err = load(dp, call)))
 		answer(call, err);
 }
 

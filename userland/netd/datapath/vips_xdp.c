@@ -157,16 +157,10 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 		v->xdp = mode_of(v->link.index);
 }
 
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 /* Finds an interface whose XDP program waits to be detached, because it has no VIP or now uses the module. */
 static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 {
-	_cleanup_(close_dir) DIR *dir = opendir(NETD_BPF_DIR "/links");
+	_closedir_ DIR *dir = opendir(NETD_BPF_DIR "/links");
 	struct dirent *e;
 
 	while (dir && (e = readdir(dir))) {

@@ -12,6 +12,7 @@
 #include "exec.h"
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -89,7 +90,7 @@ static void on_owner_answer(void *arg, int status, json_t *answer)
 		json_decref(p->json);
 		return;
 	}
-	if (json_is_true(json_object_get(answer, "locked")))
+	if (field_true(answer, "locked"))
 		json_object_set_new(p->json, "owner", json_string(owner));
 	ctl_ok(p->request, json_pack("[o]", p->json));
 }

@@ -336,19 +336,6 @@ int sockdiag_destroy_addr(struct sockdiag *d, int proto, const struct ipaddr *ad
 	return g.no_memory && n >= 0 ? -ENOMEM : n;
 }
 
-/* ---- mapping sockets to processes ---- */
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 static void socket_at(int pid, int dir, const char *name, sockdiag_holder_fn *fn, void *arg)
 {
 	char link[64] = "";
@@ -360,7 +347,7 @@ static void socket_at(int pid, int dir, const char *name, sockdiag_holder_fn *fn
 
 static void sockets_of(int pid, int below, sockdiag_holder_fn *fn, void *arg)
 {
-	_cleanup_(close_dir) DIR *dir = NULL;
+	_closedir_ DIR *dir = NULL;
 	struct dirent *e;
 	char name[64];
 
@@ -384,8 +371,8 @@ void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg)
 
 void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *fn, void *arg)
 {
-	_cleanup_(close_file) FILE *f = NULL;
-	_cleanup_(close_dir) DIR *dir = NULL;
+	_fclose_ FILE *f = NULL;
+	_closedir_ DIR *dir = NULL;
 	char path[PATH_MAX];
 	struct dirent *e;
 	int pid;

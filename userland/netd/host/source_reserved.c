@@ -23,15 +23,9 @@
 #define LONGEST	      (65536 / 2 * 6) /* longest possible text: every other port */
 #define WRITE_AT_ONCE 4000	      /* the kernel accepts less than a page per write */
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 void source_range(uint16_t *low, uint16_t *high)
 {
-	_cleanup_(close_file) FILE *f = fopen(RANGE, "re");
+	_fclose_ FILE *f = fopen(RANGE, "re");
 
 	if (!f || fscanf(f, "%hu %hu", low, high) != 2) {
 		*low = 32768;
@@ -183,7 +177,7 @@ static void fit(struct port_map *m)
 
 static bool read_state_file(struct port_map *theirs, struct port_map *ours)
 {
-	_cleanup_(close_file) FILE *f = fopen(STATE_FILE, "re");
+	_fclose_ FILE *f = fopen(STATE_FILE, "re");
 
 	return f && !read_line(f, theirs) && !read_line(f, ours);
 }

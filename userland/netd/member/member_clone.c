@@ -17,6 +17,7 @@
 #include <sys/random.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define DIAL_MS	  1000
@@ -216,7 +217,7 @@ static bool has_reappeared(const struct twin *t, uint64_t instance)
  */
 static bool is_first_stream(const struct twin *t, json_t *hello)
 {
-	const char *purpose = json_string_value(json_object_get(hello, "purpose"));
+	const char *purpose = field_string(hello, "purpose");
 
 	return !t->instance && purpose && strcmp(purpose, "stream") == 0;
 }
@@ -261,8 +262,8 @@ bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello
 
 void member_clone_refused(struct member *m, json_t *reply)
 {
-	const char *other = json_string_value(json_object_get(reply, "twin"));
-	const char *from = json_string_value(json_object_get(reply, "from"));
+	const char *other = field_string(reply, "twin");
+	const char *from = field_string(reply, "from");
 
 	if (!other || !member_runs(m) || member_stops(m) || m->twins->second == SECOND_TOLD ||
 	    member_leased(m))

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define RETRY_MS      3000
@@ -137,7 +138,7 @@ static void rejoin(struct member *m)
 
 static void on_readmit_reply(void *arg, int status, json_t *reply, int fd)
 {
-	const char *error = json_string_value(json_object_get(reply, "error"));
+	const char *error = field_string(reply, "error");
 	struct member *m = arg;
 
 	if (fd >= 0)
@@ -407,9 +408,9 @@ void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_
 
 static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	uint64_t stored = (uint64_t)json_integer_value(json_object_get(request, "stored"));
-	uint64_t id = (uint64_t)json_integer_value(json_object_get(request, "raft_id"));
-	uint64_t term = (uint64_t)json_integer_value(json_object_get(request, "term"));
+	uint64_t stored = (uint64_t)field_int(request, "stored");
+	uint64_t id = (uint64_t)field_int(request, "raft_id");
+	uint64_t term = (uint64_t)field_int(request, "term");
 	struct member *m = arg;
 
 	(void)from; /* node numbers are unknown until the log has been applied */

@@ -17,6 +17,7 @@
 #include <sys/random.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define DIGITS	   (2 * GENERATION_BYTES)
@@ -97,8 +98,8 @@ void generation_pack(json_t *obj, const struct generation *g)
 /* Older versions of netd send only the number, without a lineage. */
 void generation_unpack(json_t *obj, struct generation *g)
 {
-	const char *lineage = json_string_value(json_object_get(obj, "lineage"));
-	json_int_t number = json_integer_value(json_object_get(obj, "generation"));
+	const char *lineage = field_string(obj, "lineage");
+	json_int_t number = field_int(obj, "generation");
 	size_t len = lineage ? strlen(lineage) : 0;
 
 	memset(g, 0, sizeof(*g));
@@ -147,7 +148,7 @@ static void refuse(struct member *m, struct secure_conn *c, int code, const char
 
 bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *hello)
 {
-	const char *tcp = json_string_value(json_object_get(hello, "tcp"));
+	const char *tcp = field_string(hello, "tcp");
 	struct generation theirs;
 
 	generation_unpack(hello, &theirs);
@@ -172,7 +173,7 @@ bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *
 
 bool member_generation_refused(struct member *m, json_t *reply)
 {
-	const char *tcp = json_string_value(json_object_get(reply, "rejoin"));
+	const char *tcp = field_string(reply, "rejoin");
 	struct generation theirs;
 	enum generation_is is;
 

@@ -119,7 +119,7 @@ struct member {
 	struct member_voters *voters;		  /* member_voters.c */
 	struct member_suspicion *suspicion;	  /* member_suspect.c */
 	struct member_links *links;		  /* member_link.c */
-	struct member_levels *levels; /* member_level.c */
+	struct member_levels *levels;		  /* member_level.c */
 	struct member_wires *wires;		  /* member_raft.c */
 	struct member_known *known;		  /* member_known.c */
 	struct member_disk *disk;		  /* member_disk.c */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_write.h"
 
@@ -108,8 +109,8 @@ void member_job_left(struct member *m)
 
 void member_job_refused(struct member *m, int status, json_t *reply)
 {
-	const char *error = json_string_value(json_object_get(reply, "error"));
-	const char *remedy = json_string_value(json_object_get(reply, "remedy"));
+	const char *error = field_string(reply, "error");
+	const char *remedy = field_string(reply, "remedy");
 
 	member_job_fail(m, 1, remedy ? remedy : "see netd's log on that node", "%s",
 			error ? error : strerror(-status));

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "member_job.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define INIT_MS 15000
@@ -127,7 +128,7 @@ static void send_join_request(struct member *m)
 
 static int store_received_key(struct member *m, json_t *reply)
 {
-	const char *text = json_string_value(json_object_get(reply, "key"));
+	const char *text = field_string(reply, "key");
 	/* absent if the key was never rotated */
 	json_t *generation = json_object_get(reply, "key_generation");
 	uint8_t key[SECURE_KEY_BYTES];
@@ -142,20 +143,13 @@ static int store_received_key(struct member *m, json_t *reply)
 	return r;
 }
 
-static void copy_text(json_t *obj, const char *name, char *out, size_t size)
-{
-	const char *text = json_string_value(json_object_get(obj, name));
-
-	snprintf(out, size, "%s", text ? text : "");
-}
-
 static void join_cluster(struct member *m, json_t *reply)
 {
 	struct member_machine none = {0};
 	char transport[8];
 
-	copy_text(reply, "cluster", m->id.cluster, sizeof(m->id.cluster));
-	copy_text(reply, "transport", transport, sizeof(transport));
+	field_copy(reply, "cluster", m->id.cluster, sizeof(m->id.cluster));
+	field_copy(reply, "transport", transport, sizeof(transport));
 	generation_unpack(reply, &m->id.generation);
 	none.transport = transport;
 	if (strlen(m->id.cluster) != 32) {
@@ -360,7 +354,7 @@ static void on_leader_join_reply(void *arg, int status, json_t *answer)
 
 void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 {
-	const char *text = json_string_value(json_object_get(hello, "info"));
+	const char *text = field_string(hello, "info");
 	json_t *request;
 
 	if (member_is_leader(m)) {
@@ -388,7 +382,7 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 
 	(void)from;
 	if (member_is_leader(m))
-		register_node(m, json_string_value(json_object_get(request, "info")), answer_call, call);
+		register_node(m, field_string(request, "info"), answer_call, call);
 	else
 		peer_call_answer(call, member_refusal(1, "try again", "the leader has just changed"));
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
+#include "userland/lib/util/json_fields.h"
 
 #define LEAVE_MS       20000
 #define LEAVE_ASK_MS   300
@@ -59,10 +60,10 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 static void handle_leave(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct take_out t = {
-		.node = (uint32_t)json_integer_value(json_object_get(request, "node")),
-		.raft_id = (uint64_t)json_integer_value(json_object_get(request, "raft_id")),
-		.force = json_is_true(json_object_get(request, "force")),
-		.silent = json_is_true(json_object_get(request, "silent")),
+		.node = (uint32_t)field_int(request, "node"),
+		.raft_id = (uint64_t)field_int(request, "raft_id"),
+		.force = field_true(request, "force"),
+		.silent = field_true(request, "silent"),
 	};
 
 	peer_call_answer(call, take_out(arg, from, &t));
@@ -70,16 +71,16 @@ static void handle_leave(void *arg, uint32_t from, json_t *request, struct peer_
 
 static void leave_answered(struct member *m, json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 	struct member_job *j = member_job_of(m, JOB_LEAVE);
 
 	if (!j)
 		return;
 	if (error)
 		member_job_refused(m, 0, answer);
-	else if (json_is_true(json_object_get(answer, "gone")) && j->node != m->self)
+	else if (field_true(answer, "gone") && j->node != m->self)
 		member_job_end(m, NULL);
-	else if (json_is_true(json_object_get(answer, "gone")))
+	else if (field_true(answer, "gone"))
 		member_leave_confirmed(m); /* removed before the leave entry arrived, so it never will */
 }
 
@@ -184,7 +185,7 @@ static void on_gone_answer(void *arg, int status, json_t *answer)
 {
 	struct member *m = arg;
 
-	if (!status && json_is_true(json_object_get(answer, "gone")))
+	if (!status && field_true(answer, "gone"))
 		member_leave_now(m);
 }
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/objects.h"
 
@@ -135,11 +136,11 @@ static bool predates_0_2(struct member *m, json_t *hello, const char *purpose)
 	struct probe *p = &m->levels->probe[info ? info->number : 0];
 	json_t *request;
 
-	if (json_integer_value(json_object_get(hello, "v")) > LEVEL_0_2)
+	if (field_int(hello, "v") > LEVEL_0_2)
 		return p->too_old = false;
 	if (!strcmp(purpose, "query"))
 		return !json_object_get(hello, "no_vote");
-	if (!json_is_true(json_object_get(hello, "shares")))
+	if (!field_true(hello, "shares"))
 		return p->too_old = true;
 	if (!info || p->instance == instance)
 		return info && p->too_old;
@@ -160,7 +161,7 @@ static void answer_probe(void *arg, uint32_t from, json_t *request, struct peer_
 
 bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose)
 {
-	unsigned int level = (unsigned int)json_integer_value(json_object_get(hello, "v"));
+	unsigned int level = (unsigned int)field_int(hello, "v");
 	uint64_t raft_id = member_hex_field(hello, "raft_id");
 	const struct kddm_type *table = table_above(m, level);
 	char text[128];
@@ -193,7 +194,8 @@ const char *member_level_failure(const struct member *m, const char **remedy)
 		if (info->state == NODE_LEFT || !m->levels->probe[info->number].too_old)
 			continue;
 		snprintf(m->levels->failure, sizeof(m->levels->failure),
-			 "%s runs a release before 0.2, which cannot share a cluster with this node", info->name);
+			 "%s runs a release before 0.2, which cannot share a cluster with this node",
+			 info->name);
 		*remedy = too_old_remedy;
 		return m->levels->failure;
 	}

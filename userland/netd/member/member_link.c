@@ -8,12 +8,13 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
-#define N_SAID 8
+#define N_LOGGED 8
 
 struct member_links {
-	uint64_t said[N_SAID]; /* hashes of refusals that were already logged */
+	uint64_t logged[N_LOGGED]; /* hashes of refusals that were already logged */
 	unsigned int next;
 };
 
@@ -21,7 +22,7 @@ struct member_links {
 
 uint64_t member_hex_field(json_t *obj, const char *name)
 {
-	const char *text = json_string_value(json_object_get(obj, name));
+	const char *text = field_string(obj, name);
 
 	return text ? strtoull(text, NULL, 16) : 0;
 }
@@ -57,10 +58,10 @@ bool member_log_once(struct member *m, const char *text)
 {
 	uint64_t h = hash_of(text);
 
-	for (size_t i = 0; i < N_SAID; i++)
-		if (m->links->said[i] == h)
+	for (size_t i = 0; i < N_LOGGED; i++)
+		if (m->links->logged[i] == h)
 			return false;
-	m->links->said[m->links->next++ % N_SAID] = h;
+	m->links->logged[m->links->next++ % N_LOGGED] = h;
 	return true;
 }
 
@@ -73,8 +74,8 @@ void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, 
 
 void member_refused(struct member *m, json_t *reply)
 {
-	const char *error = json_string_value(json_object_get(reply, "error"));
-	const char *remedy = json_string_value(json_object_get(reply, "remedy"));
+	const char *error = field_string(reply, "error");
+	const char *remedy = field_string(reply, "remedy");
 
 	if (!error)
 		return;
@@ -88,14 +89,14 @@ void member_refused(struct member *m, json_t *reply)
 const char *member_version_differs(json_t *hello)
 {
 	static char text[128];
-	json_int_t v = json_integer_value(json_object_get(hello, "v"));
+	json_int_t v = field_int(hello, "v");
 
 	if (member_version_common(hello))
 		return "";
 	snprintf(text, sizeof(text),
 		 "the contacted node supports protocol %u to %u, the connecting node %lld to %lld",
-		 member_protocol_min, member_protocol,
-		 (long long)(json_integer_value(json_object_get(hello, "vmin")) ?: v), (long long)v);
+		 member_protocol_min, member_protocol, (long long)(field_int(hello, "vmin") ?: v),
+		 (long long)v);
 	return text;
 }
 
@@ -114,7 +115,7 @@ static bool is_former_member(struct member *m, uint64_t raft_id)
 
 static void hello_member(struct member *m, struct secure_conn *c, const char *purpose, json_t *hello)
 {
-	uint32_t from = (uint32_t)json_integer_value(json_object_get(hello, "node"));
+	uint32_t from = (uint32_t)field_int(hello, "node");
 
 	/*
 	 * A stream to the bulk address ("to") comes from another address of its node, which the clone check would
@@ -124,8 +125,7 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 		return;
 	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {
-		member_raft_hello(m, c, member_hex_field(hello, "raft_id"),
-				  json_string_value(json_object_get(hello, "address")));
+		member_raft_hello(m, c, member_hex_field(hello, "raft_id"), field_string(hello, "address"));
 		return;
 	}
 	if (is_former_member(m, member_hex_field(hello, "raft_id"))) {
@@ -162,8 +162,8 @@ static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 
 void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
-	const char *purpose = json_string_value(json_object_get(hello, "purpose"));
-	const char *cluster = json_string_value(json_object_get(hello, "cluster"));
+	const char *purpose = field_string(hello, "purpose");
+	const char *cluster = field_string(hello, "cluster");
 	struct member *m = arg;
 
 	if (!purpose || *member_version_differs(hello)) {
@@ -262,7 +262,7 @@ static void on_link(void *arg, uint32_t node, bool up)
 static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
 	(void)node;
-	if (json_integer_value(json_object_get(reply, "code")) == 4)
+	if (field_int(reply, "code") == 4)
 		member_leave_confirmed(arg);
 	member_refused(arg, reply);
 }

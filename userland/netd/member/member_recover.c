@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define ASK_MS 1500
@@ -197,10 +198,10 @@ static void on_answer(void *arg, int status, json_t *answer)
 
 	if (!status && json_is_integer(json_object_get(answer, "last"))) {
 		q->s->answered = true;
-		q->s->copy.term = (uint64_t)json_integer_value(json_object_get(answer, "term"));
-		q->s->copy.last = (uint64_t)json_integer_value(json_object_get(answer, "last"));
-		q->s->copy.commit = (uint64_t)json_integer_value(json_object_get(answer, "commit"));
-		q->s->leased = json_is_true(json_object_get(answer, "leased"));
+		q->s->copy.term = (uint64_t)field_int(answer, "term");
+		q->s->copy.last = (uint64_t)field_int(answer, "last");
+		q->s->copy.commit = (uint64_t)field_int(answer, "commit");
+		q->s->leased = field_true(answer, "leased");
 	}
 	free(q);
 	if (!--r->pending)

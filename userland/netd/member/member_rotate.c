@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define ENTRY		"cluster_key"
@@ -176,8 +177,7 @@ static void on_generation(void *arg, int status, json_t *answer)
 	struct asked *a = arg;
 
 	if (!status)
-		a->m->rotating->has[a->node] =
-			(unsigned int)json_integer_value(json_object_get(answer, "generation"));
+		a->m->rotating->has[a->node] = (unsigned int)field_int(answer, "generation");
 	free(a);
 }
 
@@ -348,15 +348,15 @@ static void expire_old_key(struct member *m)
 /* Handle a member's reply that contains the current key, and switch to that key if it differs. */
 static void handle_key_reply(struct member *m, json_t *reply)
 {
-	const char *text = json_string_value(json_object_get(reply, "key"));
+	const char *text = field_string(reply, "key");
 	uint8_t key[SECURE_KEY_BYTES];
 
 	if (!text || strlen(text) != 2 * sizeof(key) || member_unhex(text, key, sizeof(key)) < 0)
 		return;
 	m->rotating->refused = false;
 	if (memcmp(key, m->keys.key, sizeof(key)))
-		switch_key(m, key, (unsigned int)json_integer_value(json_object_get(reply, "generation")),
-			   (uint64_t)json_integer_value(json_object_get(reply, "old_until_ms")));
+		switch_key(m, key, (unsigned int)field_int(reply, "generation"),
+			   (uint64_t)field_int(reply, "old_until_ms"));
 	else
 		m->rotating->same_ms = member_now_ms();
 	OPENSSL_cleanse(key, sizeof(key));
@@ -372,7 +372,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 		close(fd);
 	if (!status)
 		handle_key_reply(m, reply);
-	if (status == -EREMOTEIO && json_integer_value(json_object_get(reply, "code")) == 4)
+	if (status == -EREMOTEIO && field_int(reply, "code") == 4)
 		member_leave_confirmed(m);
 	if (status != -EACCES)
 		return;

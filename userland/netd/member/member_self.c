@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define CATCH_UP_MS 15000
@@ -308,7 +309,7 @@ static void fence_self(struct member *m)
 static void on_up_answer(void *arg, int status, json_t *answer)
 {
 	struct member *m = arg;
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 
 	if (status || !error || !strcmp(error, m->own->up_refused))
 		return;
@@ -353,7 +354,7 @@ static bool is_already_up(struct member *m, const struct node_info *info)
 
 static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *text = json_string_value(json_object_get(request, "info"));
+	const char *text = field_string(request, "info");
 	struct member *m = arg;
 	struct node_info info;
 

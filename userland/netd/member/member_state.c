@@ -24,6 +24,7 @@
 #include "member_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define METADATA_BYTES 32
@@ -86,13 +87,6 @@ static void path_of(const char *dir, const char *name, char out[256])
 
 /* ---- identity ---- */
 
-static void copy_field(json_t *obj, const char *name, char *out, size_t size)
-{
-	const char *text = json_string_value(json_object_get(obj, name));
-
-	snprintf(out, size, "%s", text ? text : "");
-}
-
 int member_state_load(struct member *m)
 {
 	struct member_identity *id = &m->id;
@@ -106,18 +100,18 @@ int member_state_load(struct member *m)
 		return r == -ENOENT ? 0 : r;
 	obj = json_loads(text, 0, NULL);
 	memset(id, 0, sizeof(*id));
-	copy_field(obj, "cluster", id->cluster, sizeof(id->cluster));
-	copy_field(obj, "name", id->name, sizeof(id->name));
-	copy_field(obj, "tcp", id->tcp, sizeof(id->tcp));
-	copy_field(obj, "address", id->address, sizeof(id->address));
-	copy_field(obj, "bearer", id->bearer, sizeof(id->bearer));
-	copy_field(obj, "transport", id->transport, sizeof(id->transport));
-	copy_field(obj, "rejoin", id->rejoin, sizeof(id->rejoin));
-	copy_field(obj, "diverged", id->diverged, sizeof(id->diverged));
-	m->insecure = json_is_true(json_object_get(obj, "insecure"));
-	id->witness = json_is_true(json_object_get(obj, "witness"));
-	id->no_vote = json_is_true(json_object_get(obj, "no_vote"));
-	id->recover = json_is_true(json_object_get(obj, "recover"));
+	field_copy(obj, "cluster", id->cluster, sizeof(id->cluster));
+	field_copy(obj, "name", id->name, sizeof(id->name));
+	field_copy(obj, "tcp", id->tcp, sizeof(id->tcp));
+	field_copy(obj, "address", id->address, sizeof(id->address));
+	field_copy(obj, "bearer", id->bearer, sizeof(id->bearer));
+	field_copy(obj, "transport", id->transport, sizeof(id->transport));
+	field_copy(obj, "rejoin", id->rejoin, sizeof(id->rejoin));
+	field_copy(obj, "diverged", id->diverged, sizeof(id->diverged));
+	m->insecure = field_true(obj, "insecure");
+	id->witness = field_true(obj, "witness");
+	id->no_vote = field_true(obj, "no_vote");
+	id->recover = field_true(obj, "recover");
 	generation_unpack(obj, &id->generation);
 	json_decref(obj);
 	if (strlen(id->cluster) != 32 || !nodes_name_valid(id->name) || !id->address[0]) {

@@ -15,6 +15,7 @@
 #include <sys/param.h>
 
 #include "member_int.h"
+#include "userland/lib/util/json_fields.h"
 
 #define ASK_MS 1000
 #define MS     1000000ull
@@ -58,7 +59,7 @@ static void handle_question(void *arg, uint32_t from, json_t *request, struct pe
 	uint64_t ago_ms = (member_now_ns() - confirmed_before(&m->succession->confirmed, term)) / MS;
 
 	(void)from;
-	if (term != (uint64_t)json_integer_value(json_object_get(request, "term")))
+	if (term != (uint64_t)field_int(request, "term"))
 		peer_call_answer(call, json_object());
 	else
 		peer_call_answer(call, json_pack("{sI sI}", "term", (json_int_t)term, "ago_ms",

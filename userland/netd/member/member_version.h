@@ -12,6 +12,7 @@
 
 #include <jansson.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/sets/feature_level.h"
 
 #define MEMBER_PROTOCOL	    LEVEL_0_3
@@ -23,7 +24,7 @@ extern const unsigned int member_protocol_min;
 /* Returns the highest protocol version that both nodes support, or 0 if there is none. */
 static inline unsigned int member_version_common(json_t *hello)
 {
-	json_int_t v = json_integer_value(json_object_get(hello, "v"));
+	json_int_t v = field_int(hello, "v");
 	json_t *min = json_object_get(hello, "vmin");
 	json_int_t vmin = min ? json_integer_value(min) : v, common;
 

@@ -22,7 +22,7 @@
 #define MOVE_BULK_MS	600000 /* dump, transfer, restore */
 /*
  * Timeout for operations whose duration depends on the amount of data: a pre-copy iteration, a whole
- * migration, and the disk I/O of a checkpoint. It is effectively unlimited; the watchdog in pause.h limits
+ * migration, and the disk I/O of a checkpoint. It is effectively unlimited; the watchdog in freeze_watch.h limits
  * how long an application stays frozen.
  */
 #define MOVE_ROUND_MS 86400000

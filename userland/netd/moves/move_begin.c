@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_converge.h"
 #include "move_groups.h"
@@ -45,7 +46,7 @@ static void add_local_refusal(struct move_source *s, json_t *reason, json_t *rem
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
 static void check_data(struct move_source *s)
 {
-	const char *node = supervisor_said(move_source_supervisor(s))->data_node;
+	const char *node = supervisor_status(move_source_supervisor(s))->data_node;
 
 	if (*node && member_find(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
@@ -103,9 +104,9 @@ static bool on_source_checked(void *arg, json_t *answer)
 	s->checked = json_incref(answer);
 	move_omit_init(json_object_get(answer, "files"));
 	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
-	s->memory = (uint64_t)json_integer_value(json_object_get(answer, "memory"));
-	s->notices = json_integer_value(json_object_get(answer, "notices")) > 0;
-	s->tracks = json_is_true(json_object_get(answer, "tracks"));
+	s->memory = (uint64_t)field_int(answer, "memory");
+	s->notices = field_int(answer, "notices") > 0;
+	s->tracks = field_true(answer, "tracks");
 	check_data(s);
 	check_ports(s);
 	return true;
@@ -202,7 +203,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_localhost_note(s, json_object_get(s->checked, "notes"));
 	move_placement_check(s->refusals, json_object_get(s->checked, "notes"),
 			     json_object_get(s->checked, "placement"), json_object_get(answer, "online"));
-	if (json_is_true(json_object_get(answer, "streams")))
+	if (field_true(answer, "streams"))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
 	else
@@ -305,15 +306,15 @@ static bool prepare(void *arg)
 static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	const struct supervisor_said *here = supervisor_said(move_source_supervisor(s));
+	const struct supervisor_status *here = supervisor_status(move_source_supervisor(s));
 
-	move_conns_confirm(&s->conns, here->conns && json_is_true(json_object_get(answer, "conns")));
-	s->rounds = here->rounds && json_is_true(json_object_get(answer, "rounds"));
-	s->socket_state = json_is_true(json_object_get(answer, "socket_state"));
-	s->awaits = json_is_true(json_object_get(answer, "awaits"));
+	move_conns_confirm(&s->conns, here->conns && field_true(answer, "conns"));
+	s->rounds = here->rounds && field_true(answer, "rounds");
+	s->socket_state = field_true(answer, "socket_state");
+	s->awaits = field_true(answer, "awaits");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
-	s->alone = s->awaits && s->how != MOVE_STILL && json_is_true(json_object_get(answer, "alone"));
-	s->queues = json_is_true(json_object_get(answer, "queues")) && datapath_embryos(s->netd->datapath);
+	s->alone = s->awaits && s->how != MOVE_STILL && field_true(answer, "alone");
+	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);
 	return true;
 }
 
@@ -334,7 +335,7 @@ static bool is_untracked(const struct move_source *s)
 static bool rounds(void *arg)
 {
 	struct move_source *s = arg;
-	const struct supervisor_said *here = supervisor_said(move_source_supervisor(s));
+	const struct supervisor_status *here = supervisor_status(move_source_supervisor(s));
 	bool data = here->data && !*here->data_node;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
@@ -384,7 +385,7 @@ static bool check_limit(void *arg)
 	if (!blocker)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
-	error = answer_error(NULL, "%s", json_string_value(json_object_get(blocker, "reason")));
+	error = answer_error(NULL, "%s", field_string(blocker, "reason"));
 	steps_answer(&s->steps, 0, NULL, error);
 	json_decref(error);
 	json_decref(blocker);
@@ -415,7 +416,7 @@ static bool on_notice_reply(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	s->notice_ms = json_integer_value(json_object_get(answer, "ms"));
+	s->notice_ms = field_int(answer, "ms");
 	return true;
 }
 
@@ -458,8 +459,8 @@ static bool ready(void *arg)
 	char images[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
 	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
-	s->pause = pause_begin(s->netd, s->app, PAUSE_NONE, images, on_pause_timeout, s);
-	pause_until(s->pause, 0, "CRIU is ready");
+	s->pause = freeze_watch_begin(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
+	freeze_watch_until(s->pause, 0, "CRIU is ready");
 	return steps_supervisor(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
 }
 
@@ -467,7 +468,7 @@ static bool on_criu_ready(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	s->alone = json_is_true(json_object_get(answer, "alone"));
+	s->alone = field_true(answer, "alone");
 	s->pipes = json_incref(json_object_get(answer, "pipes"));
 	return true;
 }
@@ -503,7 +504,7 @@ static bool await(void *arg)
 
 	if (!s->awaits)
 		return false;
-	pause_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
+	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
 	return steps_peer(&s->steps, s->dst, "move-await",
 			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
 }

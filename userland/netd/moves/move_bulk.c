@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "move_source.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/moves/check/move_check.h"
 
@@ -84,13 +85,13 @@ static enum step_failure target_declined(void *arg, int status, json_t *error)
 
 static bool target_answered(void *arg, json_t *answer)
 {
-	const char *address = json_string_value(json_object_get(answer, "address"));
+	const char *address = field_string(answer, "address");
 	struct move_source *s = arg;
 	struct move_bulk *b = &s->bulk;
 
 	if (!address || transport_tcp_address(address, 0, b->address) < 0)
 		return true;
-	b->path = own_smc && json_is_true(json_object_get(answer, "smc")) ? BULK_SMC : BULK_TCP;
+	b->path = own_smc && field_true(answer, "smc") ? BULK_SMC : BULK_TCP;
 	if (b->path == BULK_TCP && !strcmp(s->netd->conf.bulk, "smc"))
 		snprintf(b->why, sizeof(b->why), "RDMA was not used: SMC is not enabled on %s",
 			 own_smc ? move_source_target(s) : "the source node");

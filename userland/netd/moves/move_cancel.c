@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "move_source.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/member/member.h"
 
@@ -35,7 +36,7 @@ void move_cancel_answer(struct move_source *s)
 
 static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 	struct netd *n = arg;
 	struct move_source *s;
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/kernel/conns.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/netd.h"
 
 static bool switched_off(const struct netd *n)
@@ -21,10 +22,9 @@ int move_conns_reads(const struct netd *n)
 void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here, json_t *there,
 		       const char *node)
 {
-	json_int_t writes = json_integer_value(json_object_get(here, "conns"));
-	json_int_t reads = json_integer_value(json_object_get(there, "conns"));
-	const char *why = json_string_value(json_object_get(here, "conns_why"))
-				  ?: "the supervisor is from an older release";
+	json_int_t writes = field_int(here, "conns");
+	json_int_t reads = field_int(there, "conns");
+	const char *why = field_string(here, "conns_why") ?: "the supervisor is from an older release";
 
 	c->apart = writes && writes == reads && !switched_off(n);
 	if (c->apart)

@@ -2,7 +2,7 @@
 /*
  * The restored copy on the target. It is resumed once the migration record shows that this node owns the
  * application. If it dies first, or does not resume within the pause timeout, the source takes the
- * application back, provided that the copy has certainly never run; see move_copy_permit().
+ * application back, provided that the copy has certainly never run; see move_copy_create_token().
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +15,7 @@
 #include "move_images.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/ctl/losses.h"
@@ -26,39 +27,39 @@
 
 /* ---- resume token ---- */
 
-struct permit {
+struct resume_token {
 	char path[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 32];
 };
 
-static struct permit permit_named(const struct move_target *t, const char *name)
+static struct resume_token token_named(const struct move_target *t, const char *name)
 {
-	struct permit p;
+	struct resume_token p;
 
 	snprintf(p.path, sizeof(p.path), MOVE_IMAGE_DIR "/.%s.%s.%llx", name, t->app,
 		 (unsigned long long)t->id);
 	return p;
 }
 
-static struct permit permit_of(const struct move_target *t)
+static struct resume_token token_of(const struct move_target *t)
 {
-	return permit_named(t, "run");
+	return token_named(t, "run");
 }
 
 /*
  * Path of the token after it was withdrawn. A restarted netd can tell from this file that the copy never
  * ran.
  */
-static struct permit permit_withdrawn(const struct move_target *t)
+static struct resume_token token_withdrawn(const struct move_target *t)
 {
-	return permit_named(t, "undone");
+	return token_named(t, "undone");
 }
 
-void move_copy_permit(struct move_target *t)
+void move_copy_create_token(struct move_target *t)
 {
-	struct permit p = permit_of(t);
+	struct resume_token p = token_of(t);
 	_close_ int fd = -1;
 
-	if (!supervisor_said(move_target_supervisor(t))->permits)
+	if (!supervisor_status(move_target_supervisor(t))->permits)
 		return;
 	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
@@ -67,13 +68,13 @@ void move_copy_permit(struct move_target *t)
 
 void move_copy_forget(struct move_target *t)
 {
-	unlink(permit_of(t).path);
-	unlink(permit_withdrawn(t).path);
+	unlink(token_of(t).path);
+	unlink(token_withdrawn(t).path);
 }
 
-static bool copy_has_permit(const struct move_target *t)
+static bool copy_has_token(const struct move_target *t)
 {
-	return access(permit_of(t).path, F_OK) == 0;
+	return access(token_of(t).path, F_OK) == 0;
 }
 
 /*
@@ -82,10 +83,10 @@ static bool copy_has_permit(const struct move_target *t)
  */
 static bool withdraw_token(struct move_target *t)
 {
-	if (t->state == TARGET_PERMITTED && (rename(permit_of(t).path, permit_withdrawn(t).path) == 0 ||
-					     access(permit_withdrawn(t).path, F_OK) == 0))
+	if (t->state == TARGET_HAS_TOKEN && (rename(token_of(t).path, token_withdrawn(t).path) == 0 ||
+					     access(token_withdrawn(t).path, F_OK) == 0))
 		move_target_set_state(t, TARGET_SUSPENDED);
-	return t->state < TARGET_PERMITTED;
+	return t->state < TARGET_HAS_TOKEN;
 }
 
 /* ---- discarding the copy ---- */
@@ -245,12 +246,12 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	 * Ignore a late reply. Either the copy never ran (move_target_unrestored()) or it is already
 	 * running (on_resume_timeout()).
 	 */
-	if (t->state != TARGET_PERMITTED && t->state != TARGET_MAY_RUN) {
+	if (t->state != TARGET_HAS_TOKEN && t->state != TARGET_MAY_RUN) {
 		move_target_unref(t);
 		return;
 	}
 	if (json_object_get(ok, "pid"))
-		t->pid = (uint32_t)json_integer_value(json_object_get(ok, "pid"));
+		t->pid = (uint32_t)field_int(ok, "pid");
 	if (!failed || !withdraw_token(t))
 		datapath_hold_release(t->netd->datapath, t->app);
 	if (failed)
@@ -271,7 +272,7 @@ static void on_resume_timeout(void *arg, const char *why)
 
 	if (target_is_active(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
-	} else if (t->state == TARGET_PERMITTED && !copy_has_permit(t)) {
+	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
 		loss_report(t->app, "check the supervisor with `netctl apps`",
 			    "the supervisor on the target node has resumed the application but does not "
 			    "respond, so output and signals are delayed");
@@ -289,13 +290,14 @@ void move_copy_run(struct move_target *t)
 
 	if (target_does(t->state, t->step) != TARGET_RUNS)
 		return;
-	move_target_set_state(t, copy_has_permit(t) ? TARGET_PERMITTED : TARGET_MAY_RUN);
-	t->pause = pause_begin(n, t->app, PAUSE_MOVE, NULL, on_resume_timeout, t);
-	pause_until(t->pause, 0, "the restored application resumes on %s", member_self_name(n->member));
+	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
+	t->pause = freeze_watch_begin(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
+	freeze_watch_until(t->pause, 0, "the restored application resumes on %s",
+			   member_self_name(n->member));
 	move_images_queued(n->datapath, t->app, NULL, 0);
 	request = json_pack("{ss ss}", "op", "resume", "node", member_self_name(n->member));
-	if (t->state == TARGET_PERMITTED)
-		json_object_set_new(request, "permit", json_string(permit_of(t).path));
+	if (t->state == TARGET_HAS_TOKEN)
+		json_object_set_new(request, "permit", json_string(token_of(t).path));
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
@@ -308,8 +310,8 @@ void move_target_unrestored(struct netd *n, const char *app, const char *why)
 	if (!t)
 		return;
 	/* The resume request came too late, so withdraw the token. */
-	rename(permit_of(t).path, permit_withdrawn(t).path);
-	if (t->state == TARGET_PERMITTED || t->state == TARGET_MAY_RUN)
+	rename(token_of(t).path, token_withdrawn(t).path);
+	if (t->state == TARGET_HAS_TOKEN || t->state == TARGET_MAY_RUN)
 		move_target_set_state(t, TARGET_SUSPENDED);
 	else if (t->state == TARGET_LOSES)
 		move_target_set_state(t, TARGET_UNDOES);

@@ -51,12 +51,12 @@ bool target_transition_valid(enum target_state from, enum target_state to)
 		[TARGET_RECEIVES] = TO(TARGET_READY) | TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_READY] = TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_RESTORES] = TO(TARGET_SUSPENDED) | TO(TARGET_DISCARDS),
-		[TARGET_SUSPENDED] = TO(TARGET_PERMITTED) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
+		[TARGET_SUSPENDED] = TO(TARGET_HAS_TOKEN) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
 		/*
 		 * Going back to TARGET_SUSPENDED requires proof that the copy never ran: the token still
 		 * existed, or the supervisor said so.
 		 */
-		[TARGET_PERMITTED] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
+		[TARGET_HAS_TOKEN] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_MAY_RUN] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_DISCARDS] = TO(TARGET_ENDED),
 		[TARGET_UNDOES] = TO(TARGET_RETURNED) | TO(TARGET_ENDED),
@@ -82,7 +82,7 @@ enum target_does target_does(enum target_state s, enum move_step step)
 
 enum target_state target_abandon_state(enum target_state s)
 {
-	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_PERMITTED ? TARGET_UNDOES : TARGET_LOSES;
+	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_HAS_TOKEN ? TARGET_UNDOES : TARGET_LOSES;
 }
 
 enum target_state target_found(enum supervisor_state k, enum move_step step)
@@ -94,7 +94,7 @@ enum target_state target_found(enum supervisor_state k, enum move_step step)
 	case SUPERVISOR_MOVED: /* after a switchover, this means that the copy died before it ran */
 		return step == MOVE_FLIPPED ? TARGET_SUSPENDED : TARGET_AWAITS;
 	default: /* missing or in an unexpected state; the resume token shows whether the copy ran */
-		return TARGET_PERMITTED;
+		return TARGET_HAS_TOKEN;
 	}
 }
 

@@ -56,7 +56,7 @@ enum target_state {
 	TARGET_READY,	  /* CRIU is waiting for the final images */
 	TARGET_RESTORES,  /* all images have arrived; CRIU is restoring */
 	TARGET_SUSPENDED, /* restored, but has not run */
-	TARGET_PERMITTED, /* told to resume; the resume token shows whether it has (move_copy.c) */
+	TARGET_HAS_TOKEN, /* told to resume; the resume token shows whether it has (move_copy.c) */
 	TARGET_MAY_RUN,	  /* told to resume, without a token (older supervisor) */
 	/* In the next three states, the supervisor has been told to discard the copy. */
 	TARGET_DISCARDS, /* it was never fully restored */

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/proto/fastpath_probe.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/steps.h"
@@ -113,7 +114,7 @@ static bool has_old_supervisor(struct netd *n, const char *app)
 {
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
-	return k && !json_is_true(json_object_get(supervisor_hello(k), "fastpath"));
+	return k && !field_true(supervisor_hello(k), "fastpath");
 }
 
 static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -121,7 +122,7 @@ static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer
 	struct netd *n = arg;
 
 	(void)from;
-	if (switched_off(n) || has_old_supervisor(n, json_string_value(json_object_get(request, "app"))))
+	if (switched_off(n) || has_old_supervisor(n, field_string(request, "app")))
 		answer(call, false);
 	else if (has_passed(n))
 		answer(call, true);
@@ -174,7 +175,7 @@ static void on_answer(void *arg, int status, json_t *reply)
 {
 	struct question *q = arg;
 
-	if (status || !json_is_true(json_object_get(reply, "fastpath")))
+	if (status || !field_true(reply, "fastpath"))
 		json_object_set_new(q->checked, "fastpath", json_false());
 	finish_one(q);
 }
@@ -201,7 +202,7 @@ static void ask_node(void *arg, const struct member_node *node)
 
 bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target)
 {
-	bool wanted = json_is_true(json_object_get(checked, "fastpath"));
+	bool wanted = field_true(checked, "fastpath");
 	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;
 
 	if (!q) {

@@ -16,6 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/lib/util/json_fields.h"
+
 struct netd;
 struct steps;
 
@@ -32,8 +34,7 @@ bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target);
 /* Returns how many sockets the target should create before the freeze, as a borrowed value, or NULL. */
 static inline json_t *move_fastpath_sockets(json_t *checked)
 {
-	return json_is_true(json_object_get(checked, "fastpath")) ? json_object_get(checked, "fast_sockets")
-								  : NULL;
+	return field_true(checked, "fastpath") ? json_object_get(checked, "fast_sockets") : NULL;
 }
 
 #endif

@@ -3,6 +3,7 @@
 #include "move_groups.h"
 
 #include "userland/lib/kernel/interface.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/netd.h"
@@ -11,7 +12,7 @@ bool move_groups_joins(struct netd *n, const char *app)
 {
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
-	return !k || supervisor_said(k)->groups;
+	return !k || supervisor_status(k)->groups;
 }
 
 const char *move_groups_refuse(json_t *on)
@@ -29,7 +30,7 @@ json_t *move_groups_lost(json_t *files, json_t *answer)
 
 	json_object_foreach(files, name, on)
 	{
-		if (*name == '%' && !json_is_true(json_object_get(answer, "groups")))
+		if (*name == '%' && !field_true(answer, "groups"))
 			return json_pack(
 				"{ss ss ss}", "reason",
 				"the application has joined a multicast group, which the target node cannot "

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "move_source.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
@@ -88,7 +89,7 @@ static void add_checks(struct netd *n, json_t *list, json_t *checks)
 
 	json_array_foreach(checks, i, check)
 	{
-		const char *app = json_string_value(json_object_get(check, "app"));
+		const char *app = field_string(check, "app");
 
 		if (app && !kddm_find(n->sets.moves, app, strlen(app)))
 			json_array_append(list, check);

@@ -8,6 +8,7 @@
 #include "bpf/loopback/loopback_call.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
@@ -218,14 +219,14 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 static bool on_ready_there(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->localhost.pending = json_is_true(json_object_get(answer, "pending"));
+	((struct move_source *)arg)->localhost.pending = field_true(answer, "pending");
 	return true;
 }
 
 /* The source recreates the connections after a rollback. */
 static bool on_ready_here(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->localhost.pending &= json_is_true(json_object_get(answer, "pending"));
+	((struct move_source *)arg)->localhost.pending &= field_true(answer, "pending");
 	return true;
 }
 
@@ -289,7 +290,7 @@ static void compare(const struct move_source *s, const char *home, const char *n
 		after = fallback;
 	if (!before || before == after || is_per_node(s->netd, name))
 		return;
-	before = member_find(m, held_text(json_object_get(l->open, name), "node")) ?: before;
+	before = member_find(m, field_text(json_object_get(l->open, name), "node")) ?: before;
 	if (before == after)
 		return;
 	if (after)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/check/move_data.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_images.h"
@@ -47,9 +48,9 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		move_source_unref(s);
 		return;
 	}
-	s->copy = json_is_true(json_object_get(answer, "returned"))		 ? COPY_RETURNED
-		  : status < 0 || json_is_true(json_object_get(answer, "later")) ? COPY_NO_REPLY
-										 : COPY_REPORTED;
+	s->copy = field_true(answer, "returned")	      ? COPY_RETURNED
+		  : status < 0 || field_true(answer, "later") ? COPY_NO_REPLY
+							      : COPY_REPORTED;
 	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
 		losses_add(s->app, answer);
@@ -109,7 +110,7 @@ static void source_schedule_query(struct move_source *s)
 
 static uint64_t source_dumped_bytes(const struct move_source *s)
 {
-	return (uint64_t)json_integer_value(json_object_get(s->dumped, "bytes"));
+	return (uint64_t)field_int(s->dumped, "bytes");
 }
 
 static json_t *source_summary(struct move_source *s)
@@ -206,7 +207,7 @@ static const char *rollback_remedy(const struct move_source *s)
 {
 	if (s->cancel)
 		return "run the same command again to migrate it";
-	return json_string_value(json_object_get(json_array_get(s->refusals, 0), "remedy"));
+	return field_string(json_array_get(s->refusals, 0), "remedy");
 }
 
 static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
@@ -244,7 +245,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	move_source_set_state(s, SOURCE_STAYS);
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
-	pause_until(s->pause, 0, "the supervisor resumes the application");
+	freeze_watch_until(s->pause, 0, "the supervisor resumes the application");
 	if (s->dumped && !s->cancel && s->again == AGAIN_NOT && move_program_ran(s->program, s->why))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
@@ -336,14 +337,14 @@ static void source_abort(struct move_source *s)
 	close_fd(&s->stream);
 	s->stream = -1;
 	log_warn("migration of %s: %s", s->app, s->why);
-	pause_until(s->pause, 0, "the cluster commits the abort of the migration");
+	freeze_watch_until(s->pause, 0, "the cluster commits the abort of the migration");
 	b = kddm_batch_new(n->kddm, true);
 	if (b)
 		err = move_record_step(b, n, s->app, MOVE_ABORTED, s->why);
 	if (!err)
 		err = move_ports_give(b, n, s->app, member_self(n->member));
 	if (!err && s->copy == COPY_RETURNED)
-		err = move_take_back(b, n, s->app, s->dst, supervisor_said(move_source_supervisor(s))->pid);
+		err = move_take_back(b, n, s->app, s->dst, supervisor_status(move_source_supervisor(s))->pid);
 	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);
@@ -400,7 +401,7 @@ static void source_settle(struct move_source *s)
 		source_roll_back(s, m.reason);
 		break;
 	case SOURCE_WAITS:
-		pause_decided(s->pause, "%s resumes the application", move_source_target(s));
+		freeze_watch_decided(s->pause, "%s resumes the application", move_source_target(s));
 		break;
 	case SOURCE_ASKS:
 		source_schedule_query(s);
@@ -439,8 +440,8 @@ void move_source_record_changed(struct netd *n, const char *app, const struct mo
 	if (m->step == MOVE_PREPARED && member_drained(n->member, s->dst))
 		move_source_fail(s, "%s is drained", move_source_target(s));
 	else if (m->step == MOVE_IMAGE_COMPLETE && s->state == SOURCE_MOVES)
-		pause_until(s->pause, s->sent.bytes + source_dumped_bytes(s) + move_source_reads(s),
-			    "%s has restored the application", move_source_target(s));
+		freeze_watch_until(s->pause, s->sent.bytes + source_dumped_bytes(s) + move_source_reads(s),
+				   "%s has restored the application", move_source_target(s));
 	else
 		source_settle(s);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
@@ -30,12 +31,13 @@
 bool move_target_supervisor_ready(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
-	const struct supervisor_said *can = supervisor_said(t ? move_target_supervisor(t) : NULL);
+	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
 
 	if (t && t->prepare)
 		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", can->rounds, "conns",
-						can->conns, "queues", datapath_embryos(n->datapath), "awaits",
-						can->awaits, "alone", can->alone, "socket_state", true));
+						can->conns, "queues", datapath_pending_conns(n->datapath),
+						"awaits", can->awaits, "alone", can->alone, "socket_state",
+						true));
 	return t;
 }
 
@@ -90,7 +92,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct prepare_check *check = malloc(sizeof(*check));
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 	struct supervisor *home = supervisors_find(apps_supervisors(n->apps), app);
 
 	if (!check) {
@@ -99,16 +101,16 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 	}
 	move_omit_init(json_object_get(request, "files"));
 	service_omit_relayed(n, request);
-	*check = (struct prepare_check){
-		n, call, move_groups_joins(n, app), !home || supervisor_said(home)->streams,
-		!home || json_is_true(json_object_get(supervisor_hello(home), "unix_peers"))};
+	*check = (struct prepare_check){n, call, move_groups_joins(n, app),
+					!home || supervisor_status(home)->streams,
+					!home || field_true(supervisor_hello(home), "unix_peers")};
 	move_check(n,
 		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
 					.files = json_object_get(request, "files"),
 					.desc = json_object_get(request, "desc"),
 					.source = member_name(n->member, from),
 					/* An older supervisor can open files only by their original paths. */
-					.program = home && !supervisor_said(home)->program
+					.program = home && !supervisor_status(home)->program
 							   ? NULL
 							   : json_object_get(request, "program")},
 		   prepare_checked, check);
@@ -181,7 +183,7 @@ struct prepare_later {
  */
 static bool must_wait(struct prepare_later *l)
 {
-	const char *app = json_string_value(json_object_get(l->request, "app"));
+	const char *app = field_string(l->request, "app");
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
 	struct datapath *dp = l->netd->datapath;
 
@@ -194,8 +196,8 @@ static bool must_wait(struct prepare_later *l)
 /* True if the requesting migration was abandoned. A copy created now would never be told to terminate. */
 static bool request_is_obsolete(struct prepare_later *l)
 {
-	const char *app = json_string_value(json_object_get(l->request, "app"));
-	json_int_t id = json_integer_value(json_object_get(l->request, "id"));
+	const char *app = field_string(l->request, "app");
+	json_int_t id = field_int(l->request, "id");
 	struct move_value m;
 	bool there = app && objects_move(&l->netd->sets, app, &m, NULL) && m.id == (uint64_t)id &&
 		     m.step == MOVE_PREPARED;

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #include "move_source.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define MOMENTARY_REMEDY "try again"
@@ -110,7 +111,7 @@ bool move_source_again(struct move_source *s)
 				   .until_ns = s->until_ns};
 
 	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL &&
-	    supervisor_said(move_source_supervisor(s))->still) {
+	    supervisor_status(move_source_supervisor(s))->still) {
 		order.how = MOVE_STILL;
 		order.retries = 0; /* this attempt differs from the earlier ones, so it is always made */
 	}
@@ -124,7 +125,7 @@ bool move_source_again(struct move_source *s)
 
 bool move_retry_is_momentary(json_t *refusal)
 {
-	const char *remedy = json_string_value(json_object_get(refusal, "remedy")) ?: "";
+	const char *remedy = field_text(refusal, "remedy");
 
 	return strncmp(remedy, MOMENTARY_REMEDY, strlen(MOMENTARY_REMEDY)) == 0;
 }
@@ -146,7 +147,7 @@ void move_retry_refused(struct move_source *s)
 
 enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error)
 {
-	json_int_t code = json_integer_value(json_object_get(error, "code"));
+	json_int_t code = field_int(error, "code");
 	struct move_source *s = arg;
 
 	(void)status;

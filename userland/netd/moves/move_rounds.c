@@ -13,7 +13,8 @@
 #include "move.h"
 #include "move_converge.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/member/member.h"
 
 struct move_rounds {
@@ -99,8 +100,8 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_rounds *r = arg;
 
-	r->sent[r->n] = (uint64_t)json_integer_value(json_object_get(ok, "bytes"));
-	r->momentary = json_integer_value(json_object_get(error, "code")) == SUPERVISOR_CALLED;
+	r->sent[r->n] = (uint64_t)field_int(ok, "bytes");
+	r->momentary = field_int(error, "code") == SUPERVISOR_CALLED;
 	if (status < 0 || error)
 		snprintf(r->here, sizeof(r->here), "%s", answer_why(status, error));
 	rounds_answered(r);
@@ -136,7 +137,7 @@ static void rounds_stream(void *arg, int status, int fd)
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	json_object_set_new(request, "rounds", json_integer(r->n));
 	json_object_set_new(request, "memory", json_boolean(r->memory));
-	json_object_set_new(request, "limit_ms", json_integer(pause_limit_ms(r->netd)));
+	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(r->netd)));
 	supervisor_call(k, request, stream, MOVE_ROUND_MS, rounds_sent, r);
 }
 

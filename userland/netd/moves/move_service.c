@@ -11,6 +11,7 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 
 /* Probe with bind(), which fails if the port is in use. */
@@ -49,8 +50,7 @@ void service_omit_relayed(const struct netd *n, json_t *request)
 	json_t *service;
 	void *next;
 
-	if (mode == STREAMS_STAY ||
-	    (mode == STREAMS_AUTO && !json_is_true(json_object_get(request, "from_home"))))
+	if (mode == STREAMS_STAY || (mode == STREAMS_AUTO && !field_true(request, "from_home")))
 		return;
 	json_object_foreach_safe(files, next, where, service)
 	{

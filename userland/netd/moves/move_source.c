@@ -81,7 +81,7 @@ bool move_source_over(const struct move_source *s)
 
 void move_source_end(struct move_source *s, json_t *answer)
 {
-	pause_end(&s->pause);
+	freeze_watch_end(&s->pause);
 	if (s->call && s->how != MOVE_DRY_RUN)
 		losses_end(s->app, answer);
 	if (s->call)
@@ -114,7 +114,7 @@ bool move_source_has_name(struct move_source *s)
 
 uint64_t move_source_reads(struct move_source *s)
 {
-	return supervisor_said(move_source_supervisor(s))->data ? s->sent.bytes * DISK_SLOWER : 0;
+	return supervisor_status(move_source_supervisor(s))->data ? s->sent.bytes * DISK_SLOWER : 0;
 }
 
 json_t *move_source_images(struct move_source *s, const char *op)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Source-side state of a migration. Private to move_source.c (object lifetime), move_steps.c (step order),
- * move_begin.c, move_program_steps.c and move_pause.c (steps), move_outcome.c (completion), move_retry.c
+ * move_begin.c, move_program_steps.c and move_freeze.c (steps), move_outcome.c (completion), move_retry.c
  * and move_cancel.c. Used on the event loop thread.
  */
 #ifndef SSI_MOVE_SOURCE_H
@@ -15,7 +15,7 @@
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_rounds.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
 
@@ -71,7 +71,7 @@ struct move_source {
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */
 	json_t *dumped;	  /* statistics from the local supervisor */
 	json_t *resumed;  /* statistics from the target */
-	struct pause *pause;
+	struct freeze_watch *pause;
 	struct peer_call *call; /* the migrate request; NULL once answered */
 	/* a pending cancel request, answered with the application's final location */
 	struct peer_call *cancel;
@@ -124,8 +124,9 @@ extern const struct step source_check_here, source_check_there, source_record, s
 	source_limit, source_notice, source_ready, source_stream, source_await;
 /* move_program_steps.c */
 extern const struct step source_program, source_files_way, source_files;
-/* move_pause.c */
-extern const struct step source_still, source_hold, source_held, source_dump, source_stay, source_send;
+/* move_freeze.c */
+extern const struct step source_freeze_early, source_hold, source_held, source_dump, source_pin_flows,
+	source_send;
 
 /* Start at the first step. */
 void move_steps_run(struct move_source *s);

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Reports connections to programs on the source node as blockers or as notes. */
 #include "move_split.h"
+#include "userland/lib/util/json_fields.h"
 
-void move_split_refuse(json_t *parted, json_t *refusals)
+void move_split_refuse(json_t *split_conns, json_t *refusals)
 {
 	json_t *entry;
 	size_t i;
 
-	json_array_foreach(parted, i, entry)
+	json_array_foreach(split_conns, i, entry)
 	{
 		json_t *refusal = json_copy(entry);
 
@@ -16,14 +17,14 @@ void move_split_refuse(json_t *parted, json_t *refusals)
 	}
 }
 
-void move_split_note(json_t *parted, json_t *notes)
+void move_split_note(json_t *split_conns, json_t *notes)
 {
 	json_t *entry;
 	size_t i;
 
-	json_array_foreach(parted, i, entry)
+	json_array_foreach(split_conns, i, entry)
 	{
-		const char *with = json_string_value(json_object_get(entry, "with")) ?: "a program";
+		const char *with = field_string(entry, "with") ?: "a program";
 		json_t *note = json_copy(entry);
 
 		json_object_del(note, "with");

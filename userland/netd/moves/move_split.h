@@ -9,12 +9,12 @@
 
 #include <jansson.h>
 
-/* Report the connections as migration blockers. `parted` may be NULL. */
-void move_split_refuse(json_t *parted, json_t *refusals);
+/* Report the connections as migration blockers. `split_conns` may be NULL. */
+void move_split_refuse(json_t *split_conns, json_t *refusals);
 /*
  * Report the connections as preserved: add one note each, in the refusal format
  * {"reason","fd","path","pid","remedy"}.
  */
-void move_split_note(json_t *parted, json_t *notes);
+void move_split_note(json_t *split_conns, json_t *notes);
 
 #endif

@@ -14,6 +14,7 @@
 
 #include "move.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
@@ -261,7 +262,7 @@ static void question_ask(uv_timer_t *t)
 /* Returns the node of the original supervisor. Older supervisors may not report it. */
 static uint32_t origin_of(struct netd *n, struct supervisor *k)
 {
-	const char *name = supervisor_said(k)->origin;
+	const char *name = supervisor_status(k)->origin;
 	struct app_value v;
 
 	if (*name)
@@ -312,7 +313,7 @@ static bool supervisor_may_exist(struct netd *n, const char *app)
 static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 
 	if (!app || strlen(app) >= APP_NAME_MAX || !supervisor_may_exist(n, app)) {
 		peer_call_answer(call, answer_error(NULL, "the application has no supervisor on this node"));
@@ -357,7 +358,7 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	const char *app = json_string_value(json_object_get(hello, "app"));
+	const char *app = field_string(hello, "app");
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
 	(void)from;

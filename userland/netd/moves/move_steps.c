@@ -41,13 +41,13 @@ static const struct step *const steps[] = {
 	&source_ready,	      /* start CRIU on the source */
 	&source_stream,	      /* open the image stream, which starts CRIU on the target */
 	&source_await,	      /* wait until the target's CRIU is ready */
-	/* move_pause.c: the downtime. */
-	&source_still, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
-	&source_hold,  /* put the ports on hold in one log entry */
-	&source_held,  /* the target starts queuing their packets, then this node does */
-	&source_dump,  /* freeze and dump */
-	&source_stay,  /* pin recently closed connections to this node */
-	&source_send,  /* the target restores (move_target.c): IMAGE_COMPLETE, FLIPPED */
+	/* move_freeze.c: the downtime. */
+	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
+	&source_hold,	      /* put the ports on hold in one log entry */
+	&source_held,	      /* the target starts queuing their packets, then this node does */
+	&source_dump,	      /* freeze and dump */
+	&source_pin_flows, /* pin recently closed connections to this node */
+	&source_send,	   /* the target restores (move_target.c): IMAGE_COMPLETE, FLIPPED */
 	NULL,
 };
 

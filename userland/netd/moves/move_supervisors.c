@@ -9,9 +9,10 @@
 #include "move_decide.h"
 #include "move_images.h"
 #include "moves.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/freeze.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_cmd.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -34,7 +35,7 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 	const char *app = supervisor_name(k);
 
 	if (supervisor_state(k) == SUPERVISOR_RUNNING) {
-		apps_publish(n, app, supervisor_said(k)->pid);
+		apps_publish(n, app, supervisor_status(k)->pid);
 		/* Release the hold set by moves_hold(); the record may have been removed since. */
 		datapath_hold_release(n->datapath, app);
 	}
@@ -76,7 +77,7 @@ static void settle(struct netd *n, struct supervisor *k)
 	ours = objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member);
 	if (ours)
 		settle_ours(n, k);
-	switch (supervisor_does(supervisor_state(k), supervisor_said(k)->undecided, ours,
+	switch (supervisor_does(supervisor_state(k), supervisor_status(k)->undecided, ours,
 				v.state == APP_STARTING)) {
 	case SUPERVISOR_CONTINUES:
 		freeze_settle(n, app);
@@ -129,31 +130,31 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 	const char *app = supervisor_name(k);
 
 	switch (what) {
-	case SUPERVISOR_SAYS_EXITED:
+	case SUPERVISOR_EVENT_EXITED:
 		move_source_exited(n, app);
 		move_target_exited(n, app);
 		break;
-	case SUPERVISOR_SAYS_SIGNAL:
-		move_stdio_signal(n, app, (int)json_integer_value(json_object_get(event, "sig")));
+	case SUPERVISOR_EVENT_SIGNAL:
+		move_stdio_signal(n, app, (int)field_int(event, "sig"));
 		break;
-	case SUPERVISOR_SAYS_STDIO_LOST:
-		move_stdio_lost(n, app, json_string_value(json_object_get(event, "node")));
+	case SUPERVISOR_EVENT_STDIO_LOST:
+		move_stdio_lost(n, app, field_string(event, "node"));
 		break;
-	case SUPERVISOR_SAYS_PROGRESS:
-		pause_note_progress(app);
+	case SUPERVISOR_EVENT_PROGRESS:
+		freeze_watch_note_progress(app);
 		break;
-	case SUPERVISOR_SAYS_RESTORER:
+	case SUPERVISOR_EVENT_RESTORER:
 		move_target_restorer(n, app);
 		break;
-	case SUPERVISOR_SAYS_UNRESTORED:
-		move_target_unrestored(n, app, json_string_value(json_object_get(event, "error")) ?: "?");
+	case SUPERVISOR_EVENT_UNRESTORED:
+		move_target_unrestored(n, app, field_string(event, "error") ?: "?");
 		break;
-	case SUPERVISOR_SAYS_LOSS:
+	case SUPERVISOR_EVENT_LOSS:
 		losses_add(app, event);
 		break;
-	case SUPERVISOR_SAYS_HEALTH:
-	case SUPERVISOR_SAYS_UNPAUSED:
-	case SUPERVISOR_SAYS_UNKNOWN:
+	case SUPERVISOR_EVENT_HEALTH:
+	case SUPERVISOR_EVENT_UNPAUSED:
+	case SUPERVISOR_EVENT_UNKNOWN:
 		break;
 	}
 }

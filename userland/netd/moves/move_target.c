@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_bulk.h"
 #include "move_target.h"
@@ -106,7 +107,7 @@ void move_target_answer(struct move_target *t, json_t *answer)
 
 void move_target_end(struct move_target *t, json_t *answer)
 {
-	pause_end(&t->pause);
+	freeze_watch_end(&t->pause);
 	move_copy_forget(t);
 	losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
 	move_target_answer(t, answer);
@@ -118,12 +119,10 @@ void move_target_end(struct move_target *t, json_t *answer)
 
 static struct move_target *target_of(struct netd *n, uint32_t from, json_t *request)
 {
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 	struct move_target *t = app ? move_target_find(n, app) : NULL;
 
-	return t && t->src == from && t->id == (uint64_t)json_integer_value(json_object_get(request, "id"))
-		       ? t
-		       : NULL;
+	return t && t->src == from && t->id == (uint64_t)field_int(request, "id") ? t : NULL;
 }
 
 /* Accept an image stream, for either a pre-copy iteration or the final dump. */
@@ -131,7 +130,7 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
-	json_int_t round = json_integer_value(json_object_get(hello, "round"));
+	json_int_t round = field_int(hello, "round");
 	json_t *recv;
 
 	if (!t || t->state != TARGET_AWAITS || (round && round != t->rounds + 1))
@@ -173,7 +172,7 @@ static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 	if (!t || t->round || t->restore)
 		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
-	else if (json_integer_value(json_object_get(request, "round")) <= t->rounds)
+	else if (field_int(request, "round") <= t->rounds)
 		peer_call_answer(call, json_object());
 	else
 		t->round = call;
@@ -281,7 +280,7 @@ static void target_restore(struct move_target *t)
 	json_t *request = move_image_request("restore", t->app);
 
 	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
-	move_copy_permit(t);
+	move_copy_create_token(t);
 	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
 }
@@ -299,7 +298,7 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		move_target_unref(t);
 		return;
 	}
-	t->pid = (uint32_t)json_integer_value(json_object_get(ok, "pid"));
+	t->pid = (uint32_t)field_int(ok, "pid");
 	/* The cgroup is new even if the supervisor is not. */
 	apps_tell_source(t->netd, move_target_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
@@ -399,11 +398,10 @@ void move_target_removed(struct netd *n, const char *app, const struct move_valu
 
 static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 
 	if (app && strlen(app) < APP_NAME_MAX)
-		move_copy_asked(arg, app, (uint64_t)json_integer_value(json_object_get(request, "id")), from,
-				call);
+		move_copy_asked(arg, app, (uint64_t)field_int(request, "id"), from, call);
 	else
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 }

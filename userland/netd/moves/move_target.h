@@ -8,7 +8,7 @@
 
 #include "move.h"
 #include "move_decide.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_watch.h"
 
 struct move_target {
 	struct move_target *next;
@@ -27,11 +27,11 @@ struct move_target {
 	/* program files with a different path here (move_program.h); NULL with an older source */
 	json_t *program;
 	char why[256];
-	struct pause *pause;	   /* watchdog, started after the switchover */
-	struct peer_call *prepare; /* answered when the supervisor is waiting */
-	struct peer_call *round;   /* answered when the iteration has arrived */
-	struct peer_call *await;   /* answered when CRIU is waiting for the images */
-	struct peer_call *restore; /* answered when the copy is running or has failed */
+	struct freeze_watch *pause; /* watchdog, started after the switchover */
+	struct peer_call *prepare;  /* answered when the supervisor is waiting */
+	struct peer_call *round;    /* answered when the iteration has arrived */
+	struct peer_call *await;    /* answered when CRIU is waiting for the images */
+	struct peer_call *restore;  /* answered when the copy is running or has failed */
 };
 
 /* ---- move_target.c */
@@ -58,7 +58,7 @@ void move_target_end(struct move_target *t, json_t *answer);
  * removes it before the copy executes anything; netd removes it to prevent the copy from running. The token
  * is created before the switchover, if the supervisor supports it.
  */
-void move_copy_permit(struct move_target *t);
+void move_copy_create_token(struct move_target *t);
 void move_copy_forget(struct move_target *t);
 /* Resume the copy if it is restored and the switchover has been applied on this node. */
 void move_copy_run(struct move_target *t);

@@ -11,6 +11,7 @@
 #include "move.h"
 #include "move_images.h"
 #include "move_list.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/program/program_sweep.h"
 #include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/program/warmup.h"
@@ -258,8 +259,8 @@ bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 static void migrate_done(void *arg, int status, json_t *answer)
 {
 	struct move_watch *w = arg, **p = &w->netd->moves->watches;
-	const char *error = json_string_value(json_object_get(answer, "error"));
-	const char *remedy = json_string_value(json_object_get(answer, "remedy"));
+	const char *error = field_string(answer, "error");
+	const char *remedy = field_string(answer, "remedy");
 
 	while (*p != w)
 		p = &(*p)->next;
@@ -359,7 +360,7 @@ static void move_run_later(uv_timer_t *timer)
  */
 static bool await_previous_removal(struct move_run *r)
 {
-	const char *app = json_string_value(json_object_get(r->request, "app"));
+	const char *app = field_string(r->request, "app");
 	struct move_value m;
 	uv_timer_t *timer;
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/trim.h"
 
@@ -269,13 +270,13 @@ static void read_ring(struct keyring *k)
 
 	snprintf(path, sizeof(path), "%s/keyring", k->state_dir);
 	o = json_load_file(path, 0, NULL);
-	if (!o || strcmp(json_string_value(json_object_get(o, "name")) ?: "", k->name)) {
+	if (!o || strcmp(field_text(o, "name"), k->name)) {
 		json_decref(o);
 		return;
 	}
-	k->generation = (unsigned int)json_integer_value(json_object_get(o, "generation"));
+	k->generation = (unsigned int)field_int(o, "generation");
 	until = json_object_get(o, "old_until_ms");
-	if (!from_hex(json_string_value(json_object_get(o, "old")), k->old, KEYS_BYTES)) {
+	if (!from_hex(field_string(o, "old"), k->old, KEYS_BYTES)) {
 		k->old_until_ms = (uint64_t)json_integer_value(until);
 		keys_name(k->old, k->old_name);
 	}

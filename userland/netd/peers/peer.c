@@ -16,8 +16,10 @@
 
 #include "peer_int.h"
 #include "secure_log.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_op.h"
 #include "userland/netd/sets/nodes.h"
@@ -99,13 +101,6 @@ struct peers {
 	uint64_t pinged_ms;
 	struct secure_log log;
 };
-
-static void *must(void *p)
-{
-	if (!p)
-		abort();
-	return p;
-}
 
 static uint64_t now_ms(void)
 {
@@ -327,7 +322,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	if (!status)
 		return;
 	log_debug("no connection to node %u: %s", peer->node,
-		  json_string_value(json_object_get(reply, "error")) ?: strerror(-status));
+		  field_string(reply, "error") ?: strerror(-status));
 	peer->retry_ms = now_ms() + BACKOFF_MS;
 	if (!peer->links) {
 		peer->out.len = 0;
@@ -562,7 +557,7 @@ static void dispatch_call(struct link *l, uint64_t id, const void *data, size_t 
 	json_t *m = len <= PEER_MESSAGE_MAX + 1024 ? json_loadb(data, len, JSON_REJECT_DUPLICATES, NULL)
 						   : NULL;
 
-	run_call(l->peers, l->node, id, json_string_value(json_object_get(m, "c")), json_object_get(m, "r"));
+	run_call(l->peers, l->node, id, field_string(m, "c"), json_object_get(m, "r"));
 	json_decref(m);
 }
 
@@ -661,7 +656,7 @@ int peer_listen(struct peers *p, const char *address)
 
 void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello)
 {
-	const char *name = json_string_value(json_object_get(hello, "name"));
+	const char *name = field_string(hello, "name");
 	struct handler *h = name ? handler_find(p, name) : NULL;
 	json_t *inner, *to = json_object_get(hello, "to");
 	int fd;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "secure_int.h"
+#include "userland/lib/util/json_fields.h"
 
 /* ---- refusals ---- */
 
@@ -144,7 +145,7 @@ static int make_bulk(struct secure_conn *c, int *fd)
 {
 	int pair[2];
 
-	if (json_is_true(json_object_get(c->hello, "handed")))
+	if (field_true(c->hello, "handed"))
 		return secure_hand_on(c, fd);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
 		return -errno;
@@ -170,7 +171,7 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 			done(c->done_arg, -EREMOTEIO, reply, -1);
 		return;
 	}
-	if (json_is_true(json_object_get(reply, "closed"))) {
+	if (field_true(reply, "closed")) {
 		secure_conn_end(c);
 	} else if (c->bulk) {
 		r = make_bulk(c, &fd);

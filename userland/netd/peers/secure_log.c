@@ -23,7 +23,7 @@ static void log_suppressed(struct secure_log *l, size_t i)
 {
 	if (l->entry[i].more)
 		log_warn("%s: %s (repeated %u times in %u s)",
-			 l->entry[i].host[0] ? l->entry[i].host : "other addresses", l->entry[i].said,
+			 l->entry[i].host[0] ? l->entry[i].host : "other addresses", l->entry[i].message,
 			 l->entry[i].more, SECURE_LOG_MS / 1000);
 }
 
@@ -71,7 +71,7 @@ void secure_log_say(struct secure_log *l, uint64_t now_ms, const char *peer, con
 	l->entry[i].cause = cause;
 	l->entry[i].since_ms = now_ms;
 	l->entry[i].more = 0;
-	snprintf(l->entry[i].said, sizeof(l->entry[i].said), "%s", text ? text : cause);
+	snprintf(l->entry[i].message, sizeof(l->entry[i].message), "%s", text ? text : cause);
 	snprintf(l->entry[i].host, sizeof(l->entry[i].host), "%s", i == OTHERS ? "" : host);
-	log_warn("%s: %s", host, l->entry[i].said);
+	log_warn("%s: %s", host, l->entry[i].message);
 }

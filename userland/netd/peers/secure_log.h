@@ -18,7 +18,7 @@ struct secure_log {
 		char host[64];	   /* "" for the shared overflow entry */
 		uint64_t since_ms;
 		unsigned int more; /* suppressed messages not yet reported */
-		char said[160];	   /* the message, without the address */
+		char message[160]; /* the message, without the address */
 	} entry[SECURE_LOG_ENTRIES];
 };
 

@@ -16,6 +16,7 @@
 
 #include "secure_int.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/json_fields.h"
 
 #define URGENT_PRIORITY 2 /* real-time priority while an application is frozen; the event loop uses 3 */
 
@@ -217,7 +218,7 @@ void secure_pump_thread(struct secure_conn *c)
 	sigset_t all, old;
 	pthread_t thread;
 
-	c->ahead = json_is_true(json_object_get(c->hello, "ahead"));
+	c->ahead = field_true(c->hello, "ahead");
 	json_decref(c->hello);
 	c->hello = NULL;
 	fcntl(c->local_fd, F_SETFL, fcntl(c->local_fd, F_GETFL) | O_NONBLOCK);

@@ -21,13 +21,6 @@ struct backlog_cursor {
 	struct backlog_entry *passed; /* no job up to this one can use a node of this size; may be NULL */
 };
 
-static void *must(void *p)
-{
-	if (!p)
-		abort();
-	return p;
-}
-
 static int by_name(const void *a, const void *b)
 {
 	return strcmp(a, b);

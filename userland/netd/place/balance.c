@@ -11,6 +11,7 @@
 
 #include "policy.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/ctl/ctl.h"
@@ -57,11 +58,6 @@ static struct {
 
 static void round_next(struct round *r);
 static void on_tick(uv_timer_t *t);
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 static bool leads(struct netd *n)
 {
@@ -154,7 +150,7 @@ static void round_end(struct round *r, const char *error)
 static void back_off(struct round *r, json_t *reason)
 {
 	const char *app = r->move.app->name;
-	json_int_t ms = json_integer_value(json_object_get(json_object_get(balancer.backoff, app), "ms"));
+	json_int_t ms = field_int(json_object_get(balancer.backoff, app), "ms");
 
 	ms = 2 * (ms ?: member_setting_uint(r->netd->member, "balance_rest_ms") + balancer.period_ms);
 	ms = ms < BACKOFF_MAX_MS ? ms : BACKOFF_MAX_MS;
@@ -240,13 +236,14 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	json_decref(r->estimate);
 	r->estimate = json_incref(json_object_get(answer, "estimated_ms"));
 	/* The count includes the connections that are already split. */
-	if (json_integer_value(json_object_get(answer, "local_connections")) > m->app->split) {
+	if (field_int(answer, "local_connections") > m->app->split) {
 		move_refused(r, json_sprintf("it has localhost connections on %s", m->app->node->name),
 			     false);
 	} else if (status || blocker || json_object_get(answer, "error")) {
 		move_refused(r,
 			     json_sprintf("it cannot migrate to %s: %s", m->to->name,
-					  blocker ? text_of(blocker, "reason") : answer_why(status, answer)),
+					  blocker ? field_text(blocker, "reason")
+						  : answer_why(status, answer)),
 			     blocker);
 	} else if (r->kind == ROUND_DRY_RUN) {
 		move_accepted(r, NULL);
@@ -293,14 +290,13 @@ static bool is_draining(json_t *samples)
 	const char *node;
 	json_t *sample;
 
-	json_object_foreach(samples, node,
-			    sample) if (json_is_true(json_object_get(sample, "draining"))) return true;
+	json_object_foreach(samples, node, sample) if (field_true(sample, "draining")) return true;
 	return false;
 }
 
 static void on_policy(void *arg, json_t *answer, const char *failure)
 {
-	json_int_t next_ms = json_integer_value(json_object_get(answer, "next_ms"));
+	json_int_t next_ms = field_int(answer, "next_ms");
 	char error[POLICY_PROBLEM_SIZE + sizeof(POLICY_PATH)];
 	struct round *r = arg;
 
@@ -355,7 +351,7 @@ static void add_history(struct round *r)
 	{
 		if (!plan_app(p, name))
 			json_object_del(balancer.backoff, name);
-		else if (monotonic_ms() < json_integer_value(json_object_get(wait, "until_ms")))
+		else if (monotonic_ms() < field_int(wait, "until_ms"))
 			plan_app(p, name)->held = "its last migration was refused";
 	}
 }
@@ -375,8 +371,8 @@ static void on_samples(void *arg, json_t *samples)
 	add_history(r);
 	json_array_foreach(r->streams, i, s)
 	{
-		add_split(p, text_of(s, "app"), text_of(s, "peer_app"), text_of(s, "peer_node"));
-		add_split(p, text_of(s, "peer_app"), text_of(s, "app"), text_of(s, "node"));
+		add_split(p, field_text(s, "app"), field_text(s, "peer_app"), field_text(s, "peer_node"));
+		add_split(p, field_text(s, "peer_app"), field_text(s, "app"), field_text(s, "node"));
 	}
 	for (i = 0; i < p->n_nodes; i++) {
 		json_array_append_new(r->nodes, json_pack("{ss}", "node", p->nodes[i].name));
@@ -480,7 +476,7 @@ static void on_snapshot(void *arg)
 
 static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	bool dry_run = json_is_true(json_object_get(request, "dry_run"));
+	bool dry_run = field_true(request, "dry_run");
 
 	if (!leads(arg))
 		peer_call_answer(call, answer_error("try again", "the leader has changed"));

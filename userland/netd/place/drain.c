@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "place.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
@@ -145,7 +146,7 @@ static bool drain_find(struct drain *d, struct app_value *v)
 	{
 		object_read(obj, v, sizeof(*v));
 		objects_name(obj, d->app);
-		if (is_pending(d, d->app, v) && !json_is_true(json_object_get(d->busy, d->app)))
+		if (is_pending(d, d->app, v) && !field_true(d->busy, d->app))
 			return true;
 	}
 	return false;
@@ -216,19 +217,18 @@ static bool drain_take_postponed(struct drain *d)
 static void drain_moved(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 	struct app_value v;
 
 	if (status == 0 && !error) {
 		json_array_append(d->moved, answer);
 		drain_send_event(d, "moved");
-	} else if (json_is_true(json_object_get(answer, "busy"))) {
+	} else if (field_true(answer, "busy")) {
 		drain_postpone(d);
 		return;
 	} else if (objects_app(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
-		drain_refused(d, error ? error : answer_why(status, NULL),
-			      json_string_value(json_object_get(answer, "remedy")));
+		drain_refused(d, error ? error : answer_why(status, NULL), field_string(answer, "remedy"));
 	}
 	drain_next(d);
 }
@@ -352,8 +352,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		d->target = node;
 		drain_move(d);
 	} else if (refusal) {
-		drain_skip(d, json_string_value(json_object_get(refusal, "reason")),
-			   json_string_value(json_object_get(refusal, "remedy")));
+		drain_skip(d, field_string(refusal, "reason"), field_string(refusal, "remedy"));
 	} else if (v.share) {
 		drain_count(d);
 	} else {
@@ -529,7 +528,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 		return;
 	}
-	*rs = (struct resume){n, r, node, json_is_true(json_object_get(args, "rolling"))};
+	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
 	if (rs->rolling)
 		member_drain_end_rolling(n->member, node, resume_done, rs);
 	else
@@ -559,8 +558,8 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = json_string_value(json_object_get(request, "app"));
-	const char *text = json_string_value(json_object_get(request, "text"));
+	const char *app = field_string(request, "app");
+	const char *text = field_string(request, "text");
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
 	if (text && supervisor_state(k) == SUPERVISOR_MOVED)
@@ -572,7 +571,7 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = json_string_value(json_object_get(request, "app"));
+	const char *app = field_string(request, "app");
 
 	peer_call_answer(call,
 			 json_pack("{si}", "connections",

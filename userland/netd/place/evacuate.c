@@ -11,6 +11,7 @@
 #include <sys/param.h>
 
 #include "place.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
@@ -76,8 +77,8 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 
 		json_array_foreach(json_object_get(answer, "waiting"), i, row)
 		{
-			if (!strcmp(json_string_value(json_object_get(row, "app")) ?: "", evacuation.app) &&
-			    can_serve(n, node) && !member_drained(n->member, node))
+			if (!strcmp(field_text(row, "app"), evacuation.app) && can_serve(n, node) &&
+			    !member_drained(n->member, node))
 				return true;
 		}
 	}
@@ -116,10 +117,10 @@ static void try_target(struct netd *n);
 
 static void on_migrated(void *arg, int status, json_t *answer)
 {
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 	struct netd *n = arg;
 
-	if (json_is_true(json_object_get(answer, "busy")) || (!status && !error)) {
+	if (field_true(answer, "busy") || (!status && !error)) {
 		next_app(n);
 		return;
 	}

@@ -13,6 +13,7 @@
 #include "start_on.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/apps_rules.h"
@@ -170,7 +171,7 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 {
 	_free_ struct submission *s = malloc(sizeof(*s));
-	bool again = json_is_true(json_object_get(args, "again"));
+	bool again = field_true(args, "again");
 
 	if (!s) {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
@@ -278,7 +279,7 @@ static void list_all(struct listing *l)
 
 static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *name = json_string_value(json_object_get(args, "job"));
+	const char *name = field_string(args, "job");
 	struct listing l = {.netd = arg, .rows = json_array()};
 
 	if (name)

@@ -18,6 +18,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/run_parts.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/host/behind.h"
@@ -138,7 +139,7 @@ static bool is_baseline(json_t *before, json_t *now)
 	{
 		json_t *was = json_object_get(apps, app);
 
-		if (!was || load_number(was, "cpu") > load_number(usage, "cpu"))
+		if (!was || field_number(was, "cpu") > field_number(usage, "cpu"))
 			return false;
 	}
 	return before && json_object_size(apps) == json_object_size(json_object_get(now, "apps"));
@@ -147,7 +148,7 @@ static bool is_baseline(json_t *before, json_t *now)
 static void to_rates(json_t *usage, json_t *before, int64_t ms)
 {
 	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
-		double us = load_number(usage, counters[i].field) - load_number(before, counters[i].field);
+		double us = field_number(usage, counters[i].field) - field_number(before, counters[i].field);
 		int64_t per_mille = us > 0 ? (int64_t)us / ms : 0;
 
 		json_object_set_new(usage, counters[i].field, json_real((double)per_mille / 1000));
@@ -274,7 +275,7 @@ static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_cal
 	}
 	*w = (struct waiter){load.waiters, call};
 	load.waiters = w;
-	begin(arg, (int64_t)load_number(request, "window_ms"));
+	begin(arg, (int64_t)field_number(request, "window_ms"));
 }
 
 json_t *load_poll(struct netd *n)

@@ -20,9 +20,4 @@ int load_start(struct netd *n);
 /* Starts a measurement and returns the previous sample (borrowed), or NULL if there is no recent one. */
 json_t *load_poll(struct netd *n);
 
-static inline double load_number(json_t *usage, const char *field)
-{
-	return json_number_value(json_object_get(usage, field));
-}
-
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "place.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move.h"
@@ -91,7 +92,7 @@ static void search_next(struct search *s)
 
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *node = json_string_value(json_object_get(args, "node")) ?: "";
+	const char *node = field_text(args, "node");
 	struct search first = {.netd = arg, .request = r}, *s;
 	bool bad = false;
 

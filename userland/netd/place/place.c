@@ -12,6 +12,7 @@
 #include "migrate_auto.h"
 #include "policy.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -131,7 +132,7 @@ static struct command *command_new(struct netd *n, struct ctl_request *r, json_t
 	struct command *c = malloc(sizeof(*c));
 
 	if (c)
-		*c = (struct command){n, r, json_is_true(json_object_get(args, "apps"))};
+		*c = (struct command){n, r, field_true(args, "apps")};
 	else
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 	return c;
@@ -159,7 +160,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_rules rules = {.move = RULE_MOVE_AUTO};
 	const char *wrong = app_rules_parse(json_object_get(args, "rules"), &rules);
-	const char *name = json_string_value(json_object_get(args, "name"));
+	const char *name = field_string(args, "name");
 	struct place_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, close_older, on_placed, NULL};
 
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)

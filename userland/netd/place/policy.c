@@ -7,6 +7,7 @@
 
 #include "child.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -67,11 +68,10 @@ static void copy_text(char *out, size_t size, const char *text)
 
 struct plan_move policy_move(const struct plan *p, json_t *move)
 {
-	struct plan_move m = {.app = plan_app(p, json_string_value(json_object_get(move, "app"))),
-			      .to = plan_node_named(p, json_string_value(json_object_get(move, "to")))};
+	struct plan_move m = {.app = plan_app(p, field_string(move, "app")),
+			      .to = plan_node_named(p, field_string(move, "to"))};
 
-	copy_text(m.reason, sizeof(m.reason),
-		  json_string_value(json_object_get(move, "reason")) ?: "the policy chose the node");
+	copy_text(m.reason, sizeof(m.reason), field_string(move, "reason") ?: "the policy chose the node");
 	return m;
 }
 

@@ -8,6 +8,7 @@
 #include "child.h"
 #include "load.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/datapath/links.h"
@@ -73,9 +74,9 @@ void survey_ask(struct netd *n, unsigned int age_ms, unsigned int window_ms, sur
  */
 static double demand_of(const struct plan *p, json_t *sample, json_t *usage)
 {
-	double cpu = load_number(usage, "cpu"), stall = load_number(usage, "cpu_pressure");
+	double cpu = field_number(usage, "cpu"), stall = field_number(usage, "cpu_pressure");
 
-	if (100 * load_number(sample, "cpu") <= p->cpu_high * load_number(sample, "cpus"))
+	if (100 * field_number(sample, "cpu") <= p->cpu_high * field_number(sample, "cpus"))
 		return cpu;
 	return cpu + (stall < STALL_MAX * cpu ? stall : STALL_MAX * cpu);
 }
@@ -89,10 +90,10 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 	node->number = info->number;
 	node->closed = (info->flags & NODE_AWAY) || member_drained(n->member, info->number) ||
 		       links_cut_off(n->datapath, info->number);
-	node->cpus = (unsigned int)load_number(sample, "cpus");
-	node->memory_total = (uint64_t)load_number(sample, "memory_total");
-	node->cpu = load_number(sample, "cpu");
-	node->memory = load_number(sample, "memory");
+	node->cpus = (unsigned int)field_number(sample, "cpus");
+	node->memory_total = (uint64_t)field_number(sample, "memory_total");
+	node->cpu = field_number(sample, "cpu");
+	node->memory = field_number(sample, "memory");
 	/* Only an error that the node itself sent has a code. */
 	node->sample = node->cpus ? PLAN_SAMPLED : json_object_get(sample, "code") ? PLAN_OLDER : PLAN_SILENT;
 }
@@ -143,12 +144,12 @@ static void add_usage(struct plan *p, struct plan_node *node, json_t *sample)
 	{
 		struct plan_app *app = plan_app(p, name);
 
-		node->cpu -= load_number(usage, "cpu");
-		node->memory -= load_number(usage, "memory");
+		node->cpu -= field_number(usage, "cpu");
+		node->memory -= field_number(usage, "memory");
 		if (!app || !app->node || app->memory > 0)
 			continue;
 		app->cpu = demand_of(p, sample, usage);
-		app->memory = load_number(usage, "memory");
+		app->memory = field_number(usage, "memory");
 		app->node->cpu += app->cpu;
 		app->node->memory += app->memory;
 	}
@@ -210,7 +211,8 @@ static void put_usage(json_t *o, json_t *usage, double demand)
 	if (!json_object_get(usage, "cpu"))
 		return;
 	for (size_t i = 0; i < sizeof(fractions) / sizeof(*fractions); i++)
-		json_object_set_new(o, fractions[i], json_integer(percent(load_number(usage, fractions[i]))));
+		json_object_set_new(o, fractions[i],
+				    json_integer(percent(field_number(usage, fractions[i]))));
 	json_object_set_new(o, "cpu_demand", json_integer(percent(demand)));
 	json_object_set(o, "memory", json_object_get(usage, "memory"));
 }

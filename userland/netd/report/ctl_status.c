@@ -9,12 +9,13 @@
 
 #include "ctl_status.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/app_health.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/fence.h"
-#include "userland/netd/apps/pause.h"
+#include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -161,7 +162,7 @@ static void check_safety(struct netd *n, const struct member_cluster *c, json_t 
 /* Translate the field "for" of a pause into the term that the manual uses. */
 static const char *operation_text(json_t *pause)
 {
-	const char *name = json_string_value(json_object_get(pause, "for")) ?: "move";
+	const char *name = field_string(pause, "for") ?: "move";
 
 	return !strcmp(name, "move") ? "migration" : !strcmp(name, "restart") ? "restore" : name;
 }
@@ -173,12 +174,10 @@ static void check_pauses(json_t *pauses, json_t *problems)
 	size_t i;
 
 	json_array_foreach(pauses, i, p)
-		problem(problems, "notice", json_string_value(json_object_get(p, "remedy")),
+		problem(problems, "notice", field_string(p, "remedy"),
 			"%s on %s has been frozen for %lld s during a %s, waiting until %s",
-			json_string_value(json_object_get(p, "app")),
-			json_string_value(json_object_get(p, "node")),
-			json_integer_value(json_object_get(p, "ms")) / 1000, operation_text(p),
-			json_string_value(json_object_get(p, "until")));
+			field_string(p, "app"), field_string(p, "node"), field_int(p, "ms") / 1000,
+			operation_text(p), field_string(p, "until"));
 }
 
 static void check_apps(struct netd *n, json_t *problems)
@@ -211,7 +210,7 @@ static void check_apps(struct netd *n, json_t *problems)
 static void check_datapath(struct netd *n, json_t *datapath, json_t *problems)
 {
 	json_t *p = json_object_get(datapath, "problem");
-	const char *remedy = json_string_value(json_object_get(datapath, "remedy"));
+	const char *remedy = field_string(datapath, "remedy");
 
 	if (json_is_string(p) && json_string_length(p))
 		problem(problems, "error", remedy ?: "see `netctl vips` and `journalctl -u netd`",
@@ -261,8 +260,7 @@ static void set_condition(json_t *o, json_t *problems)
 	json_t *p;
 	size_t i;
 
-	json_array_foreach(problems, i, p)
-		errors |= !strcmp(json_string_value(json_object_get(p, "severity")) ?: "", "error");
+	json_array_foreach(problems, i, p) errors |= !strcmp(field_text(p, "severity"), "error");
 	json_object_set_new(o, "healthy", json_boolean(json_array_size(problems) == 0));
 	json_object_set_new(o, "condition",
 			    json_string(errors			    ? "failed"
@@ -294,7 +292,7 @@ json_t *ctl_status_object(struct netd *n)
 	add_counts(n, o);
 	check_member(n, &c, problems);
 	fence_problems(n, problems);
-	pauses = pause_list(n);
+	pauses = freeze_watch_list(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
 	datapath = n->datapath ? datapath_status(n->datapath) : NULL;

@@ -18,6 +18,7 @@
 #include "explain_host.h"
 #include "flow_arg.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -140,7 +141,7 @@ static const char *select_decisive_reply(json_t *answers, const char *own, json_
 	for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
 		json_object_foreach(answers, node, answer)
 		{
-			const char *verdict = json_string_value(json_object_get(answer, "verdict"));
+			const char *verdict = field_string(answer, "verdict");
 
 			if (verdict && !strcmp(verdict, order[i])) {
 				*out = answer;
@@ -191,7 +192,7 @@ static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 static void add_claim(struct netd *n, const struct flow_arg *q, json_t *o)
 {
 	static const char *const fields[] = {"app", "pid", "comm", "addr", "state"};
-	const struct kddm_object *obj = claim_of(n, q, json_string_value(json_object_get(o, "node")));
+	const struct kddm_object *obj = claim_of(n, q, field_string(o, "node"));
 	json_t *claim;
 
 	if (!obj) {

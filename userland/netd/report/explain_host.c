@@ -141,16 +141,9 @@ static void check_application(struct netd *n, const struct vip *v, uint8_t proto
 	add(list, "application", false, text, remedy);
 }
 
-/* ---- sysctls and routes ------------------------------------------------------------------- */
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 static int rp_filter_of(const char *dev)
 {
-	_cleanup_(close_file) FILE *f = NULL;
+	_fclose_ FILE *f = NULL;
 	char path[128];
 	int value = 0;
 

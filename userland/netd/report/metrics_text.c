@@ -13,6 +13,7 @@
 
 #include "ctl_status.h"
 #include "stats.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/reach.h"
@@ -128,7 +129,7 @@ static void put_health(FILE *f, json_t *status)
 
 	json_array_foreach(json_object_get(status, "problems"), i, problem)
 	{
-		const char *severity = json_string_value(json_object_get(problem, "severity")) ?: "";
+		const char *severity = field_text(problem, "severity");
 
 		for (size_t k = 0; k < 3; k++)
 			count[k] += !strcmp(severity, severities[k]);
@@ -192,7 +193,7 @@ static void put_each(FILE *f, const char *name, const char *help, const char *ke
 	{
 		fprintf(f, "netssi_%s{", name);
 		label(f, key, member, true);
-		fprintf(f, "} %.15g\n", field ? load_number(value, field) : json_number_value(value));
+		fprintf(f, "} %.15g\n", field ? field_number(value, field) : json_number_value(value));
 	}
 }
 
@@ -217,7 +218,7 @@ static void put_load(FILE *f, struct netd *n)
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		if (sample)
-			gauge(f, rows[i].node, rows[i].help, load_number(sample, rows[i].field));
+			gauge(f, rows[i].node, rows[i].help, field_number(sample, rows[i].field));
 		else
 			family(f, rows[i].node, "gauge", rows[i].help);
 		if (rows[i].app)
@@ -242,15 +243,15 @@ static void put_packets(FILE *f, json_t *rows)
 	family(f, "packets_total", "counter", "Packets by verdict and reason");
 	json_array_foreach(rows, i, row)
 	{
-		long long packets = json_integer_value(json_object_get(row, "packets"));
+		long long packets = field_int(row, "packets");
 
-		if (!*json_string_value(json_object_get(row, "dir"))) {
+		if (!*field_string(row, "dir")) {
 			lost = packets;
 			continue;
 		}
 		fputs("netssi_packets_total{", f);
 		for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
-			label(f, keys[k], json_string_value(json_object_get(row, keys[k])), !k);
+			label(f, keys[k], field_string(row, keys[k]), !k);
 		fprintf(f, "} %lld\n", packets);
 	}
 	family(f, "socket_events_lost_total", "counter",
@@ -282,12 +283,12 @@ static void put_reach(FILE *f, struct netd *n)
 static void put_port(FILE *f, const char *name, const char *dir, const char *key, json_t *row)
 {
 	fprintf(f, "netssi_%s{", name);
-	label(f, "vip", json_string_value(json_object_get(row, "vip")), true);
-	label(f, "proto", json_string_value(json_object_get(row, "proto")), false);
-	fprintf(f, ",port=\"%lld\"", (long long)json_integer_value(json_object_get(row, "port")));
-	label(f, "app", json_string_value(json_object_get(row, "app")), false);
+	label(f, "vip", field_string(row, "vip"), true);
+	label(f, "proto", field_string(row, "proto"), false);
+	fprintf(f, ",port=\"%lld\"", (long long)field_int(row, "port"));
+	label(f, "app", field_string(row, "app"), false);
 	label(f, "dir", dir, false);
-	fprintf(f, "} %lld\n", (long long)json_integer_value(json_object_get(row, key)));
+	fprintf(f, "} %lld\n", (long long)field_int(row, key));
 }
 
 static void put_ports(FILE *f, json_t *rows)

@@ -16,6 +16,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/netd/apps/app_cgroup.h"
@@ -204,9 +205,9 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 
 static void add_node(json_t *list, const char *node, json_t *answer)
 {
-	json_int_t left_out = json_integer_value(json_object_get(answer, "left_out"));
+	json_int_t left_out = field_int(answer, "left_out");
 	json_t *processes = json_object_get(answer, "processes"), *o;
-	const char *error = json_string_value(json_object_get(answer, "error"));
+	const char *error = field_string(answer, "error");
 	char text[64];
 	size_t i;
 

@@ -11,6 +11,7 @@
 
 #include <ssi/dip_reasons.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -115,7 +116,7 @@ json_t *stats_ports(struct netd *n)
 static void on_stats(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	bool ports = json_is_true(json_object_get(request, "ports"));
+	bool ports = field_true(request, "ports");
 
 	peer_call_answer(call, json_pack("{so}", "stats", ports ? stats_ports(n) : stats_reasons(n)));
 }
@@ -134,7 +135,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		error = json_string_value(json_object_get(answer, "error"));
+		error = field_string(answer, "error");
 		if (error && !r->one)
 			ctl_event(r->ctl, json_pack("{ss,ss}", "node", node, "missing", error));
 		json_array_foreach(json_object_get(answer, "stats"), i, item)

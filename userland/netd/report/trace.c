@@ -18,6 +18,7 @@
 
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
@@ -222,7 +223,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 {
 	struct netd *n = arg;
 	const char *self = member_self_name(n->member);
-	json_int_t since = json_integer_value(json_object_get(json_object_get(request, "since"), self));
+	json_int_t since = field_int(json_object_get(request, "since"), self);
 	struct watched *w = NULL;
 	struct dip_want want;
 	unsigned int slot = 0;
@@ -230,7 +231,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 
 	if (!err && n->trace)
 		w = watched_find(n->trace, want.on, &slot);
-	if (!err && json_is_true(json_object_get(request, "end"))) {
+	if (!err && field_true(request, "end")) {
 		if (w)
 			unwatch(n, slot);
 		peer_call_answer(call, json_object());

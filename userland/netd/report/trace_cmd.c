@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "flow_arg.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/bpf/dip_names.h"
@@ -82,32 +83,29 @@ static json_t *time_text(json_int_t us)
 	return json_string(all);
 }
 
-static json_int_t number(json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
-
 /* Convert a peer's numeric trace event to its textual form. */
 static json_t *packet(const char *node, json_t *e)
 {
 	char tcp[32];
 
-	tcp_text((int)number(e, "tcp"), tcp);
-	return json_pack("{so,ss,ss,ss,ss,ss,sO*,sO*,sO*,sO*,ss,sI,sb}", "time", time_text(number(e, "us")),
-			 "node", node, "where", dip_where_name(number(e, "where")), "verdict",
-			 dip_verdict_name(number(e, "verdict")), "reason",
-			 dip_reason_name(number(e, "reason")), "text", dip_reason_text(number(e, "reason")),
-			 "for", json_object_get(e, "for"), "dev", json_object_get(e, "dev"), "bytes",
-			 json_object_get(e, "len"), "client_port", json_object_get(e, "client_port"), "flags",
-			 tcp, "seq", number(e, "seq"), "icmp", json_is_true(json_object_get(e, "icmp")));
+	tcp_text((int)field_int(e, "tcp"), tcp);
+	return json_pack("{so,ss,ss,ss,ss,ss,sO*,sO*,sO*,sO*,ss,sI,sb}", "time",
+			 time_text(field_int(e, "us")), "node", node, "where",
+			 dip_where_name(field_int(e, "where")), "verdict",
+			 dip_verdict_name(field_int(e, "verdict")), "reason",
+			 dip_reason_name(field_int(e, "reason")), "text",
+			 dip_reason_text(field_int(e, "reason")), "for", json_object_get(e, "for"), "dev",
+			 json_object_get(e, "dev"), "bytes", json_object_get(e, "len"), "client_port",
+			 json_object_get(e, "client_port"), "flags", tcp, "seq", field_int(e, "seq"), "icmp",
+			 field_true(e, "icmp"));
 }
 
 /* ---- all nodes ---- */
 
 static int by_time(const void *a, const void *b)
 {
-	json_int_t x = number(json_array_get(*(json_t *const *)a, 0), "us");
-	json_int_t y = number(json_array_get(*(json_t *const *)b, 0), "us");
+	json_int_t x = field_int(json_array_get(*(json_t *const *)a, 0), "us");
+	json_int_t y = field_int(json_array_get(*(json_t *const *)b, 0), "us");
 
 	return x < y ? -1 : x > y;
 }
@@ -143,11 +141,11 @@ static bool record_reply(struct trace_request *r, const char *node, json_t *answ
 	if (!json_object_get(answer, "next"))
 		return false;
 	json_object_set(since, node, json_object_get(answer, "next"));
-	json_object_set_new(seen, "lost", json_integer(number(seen, "lost") + number(answer, "lost")));
+	json_object_set_new(seen, "lost", json_integer(field_int(seen, "lost") + field_int(answer, "lost")));
 	json_array_foreach(json_object_get(answer, "events"), i, e)
 	{
 		json_array_append_new(pairs, json_pack("[Os]", e, node));
-		json_object_set_new(seen, "packets", json_integer(number(seen, "packets") + 1));
+		json_object_set_new(seen, "packets", json_integer(field_int(seen, "packets") + 1));
 	}
 	return true;
 }

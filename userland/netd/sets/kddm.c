@@ -12,6 +12,7 @@
 
 #include "kddm_core.h"
 #include "kddm_set.h"
+#include "userland/lib/util/cleanup.h"
 
 #define RESEND_FIRST_MS	  400
 #define SENT_MAX	  (KDDM_WINDOW / 2)
@@ -97,13 +98,6 @@ static struct kddm_batch *queue_take(struct queue *q, struct kddm_batch **at)
 		q->end = at;
 	q->n--;
 	return b;
-}
-
-static void *must(void *p)
-{
-	if (!p)
-		abort();
-	return p;
 }
 
 static uint64_t now_ms(struct kddm *k)

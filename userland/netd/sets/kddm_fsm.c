@@ -11,18 +11,12 @@
 
 #include "kddm_fsm.h"
 #include "kddm_set.h"
+#include "userland/lib/util/cleanup.h"
 
 struct kddm_change {
 	struct kddm_set *set;
 	struct kddm_object *old, *new;
 };
-
-static void *must(void *p)
-{
-	if (!p)
-		abort();
-	return p;
-}
 
 void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_events *events, void *arg)
 {

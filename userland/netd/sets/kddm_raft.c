@@ -224,16 +224,16 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 /* Record a start failure. Corrupt files mark the log as damaged, because retrying cannot fix them. */
 static int start_failed(struct kddm_raft *kr, const struct kddm_raft_config *c, int rv, const char *text)
 {
-	static char said[sizeof(kr->failure)];
+	static char logged[sizeof(kr->failure)];
 
 	if (rv == RAFT_CORRUPT || rv == RAFT_MALFORMED)
 		kr->log.damaged = true;
 	snprintf(kr->failure, sizeof(kr->failure), "%s: %s", c->dir,
 		 text && text[0] ? text : raft_strerror(rv));
 	kr->failed = true;
-	if (strcmp(said, kr->failure)) /* the start is retried, so log each error only once */
+	if (strcmp(logged, kr->failure)) /* the start is retried, so log each error only once */
 		log_err("cannot start from the log in %s", kr->failure);
-	strcpy(said, kr->failure);
+	strcpy(logged, kr->failure);
 	return kr->log.damaged ? -EILSEQ : kddm_raft_errno(rv);
 }
 

@@ -18,7 +18,7 @@ struct kddm_raft {
 	struct { /* the last AppendEntries result that was sent */
 		uint64_t to, at_ms;
 		struct raft_append_entries_result result;
-	} said;
+	} last_result;
 	struct { /* the last leader seen */
 		raft_term term;
 		raft_id by;

@@ -77,16 +77,18 @@ int kddm_raft_watch(struct kddm_raft *kr)
  */
 static bool is_redundant_result(struct kddm_raft *kr, const struct raft_message *m)
 {
-	const struct raft_append_entries_result *is = &m->append_entries_result, *was = &kr->said.result;
+	const struct raft_append_entries_result *is = &m->append_entries_result,
+						*was = &kr->last_result.result;
 	uint64_t now = kr->log.io.time(&kr->log.io);
 
-	if (kr->told && m->server_id == kr->said.to && now - kr->said.at_ms < REPEAT_RESULT_MS &&
-	    !is->rejected && !was->rejected && is->term == was->term &&
-	    is->last_log_index == was->last_log_index && is->capacity == was->capacity)
+	if (kr->told && m->server_id == kr->last_result.to &&
+	    now - kr->last_result.at_ms < REPEAT_RESULT_MS && !is->rejected && !was->rejected &&
+	    is->term == was->term && is->last_log_index == was->last_log_index &&
+	    is->capacity == was->capacity)
 		return true;
-	kr->said.to = m->server_id;
-	kr->said.at_ms = now;
-	kr->said.result = *is;
+	kr->last_result.to = m->server_id;
+	kr->last_result.at_ms = now;
+	kr->last_result.result = *is;
 	return false;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kddm_set.h"
+#include "userland/lib/util/cleanup.h"
 
 #define MAX_HEIGHT  16
 #define MIN_BUCKETS 16
@@ -28,13 +29,6 @@ struct stored {
 static struct stored *stored_of(const struct kddm_object *obj)
 {
 	return (struct stored *)((char *)obj - offsetof(struct stored, obj));
-}
-
-static void *must(void *p)
-{
-	if (!p)
-		abort();
-	return p;
 }
 
 /* FNV-1a with a final mix. */

@@ -28,7 +28,7 @@ enum object_type {
 	OBJECT_MOVES = 19,
 	OBJECT_BLOCKS = 20,
 	OBJECT_FLOWS = 21,
-	OBJECT_DATA = 22,	/* data_table.h */
+	OBJECT_DATA = 22,     /* data_table.h */
 	OBJECT_SERVICES = 23, /* service_table.h */
 };
 

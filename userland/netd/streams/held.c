@@ -15,6 +15,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/netd.h"
@@ -181,8 +182,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	static json_int_t lists;
 	struct netd *n = arg;
-	json_int_t list = json_integer_value(json_object_get(request, "list")),
-		   at = json_integer_value(json_object_get(request, "at"));
+	json_int_t list = field_int(request, "list"), at = field_int(request, "at");
 	int file = rest_take(list);
 	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? malloc(sizeof(*l))
 										   : NULL;

@@ -35,10 +35,4 @@ void held_names(json_t *entries);
 /* For pipes: set "pid" in each local endpoint to a process that has it open. */
 void held_pipes(json_t *entries);
 
-/* Returns a borrowed string, or "" if the field is missing. */
-static inline const char *held_text(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 #endif

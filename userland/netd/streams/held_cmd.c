@@ -10,6 +10,7 @@
 
 #include "held.h"
 #include "served.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
@@ -31,14 +32,9 @@ struct question {
 
 /* ---- merging two reports of one connection ---- */
 
-static json_int_t number_of(json_t *o, const char *field)
-{
-	return json_integer_value(json_object_get(o, field));
-}
-
 static int endpoint_detail_rank(json_t *end)
 {
-	return !!*held_text(end, "app") * 2 + !!*held_text(end, "program");
+	return !!*field_text(end, "app") * 2 + !!*field_text(end, "program");
 }
 
 /* A node counts bytes only from when it joined the connection, so the larger counter is the complete one. */
@@ -46,7 +42,7 @@ static void join_end(json_t *ends, size_t i, json_t *also)
 {
 	json_t *end = json_array_get(ends, i),
 	       *best = endpoint_detail_rank(also) > endpoint_detail_rank(end) ? also : end;
-	json_int_t sent = number_of(end, "sent"), there = number_of(also, "sent");
+	json_int_t sent = field_int(end, "sent"), there = field_int(also, "sent");
 
 	json_object_set_new(best, "sent", json_integer(there > sent ? there : sent));
 	json_array_set(ends, i, best);
@@ -60,7 +56,7 @@ static void join_end(json_t *ends, size_t i, json_t *also)
  */
 static const char *way_of(json_t *entry)
 {
-	return strcmp(held_text(entry, "way"), KERNEL) ? "ssi-streams" : KERNEL;
+	return strcmp(field_text(entry, "way"), KERNEL) ? "ssi-streams" : KERNEL;
 }
 
 static void join(json_t *entry, json_t *also)
@@ -69,9 +65,9 @@ static void join(json_t *entry, json_t *also)
 
 	join_end(ends, 0, json_array_get(others, 0));
 	join_end(ends, 1, json_array_get(others, 1));
-	if (number_of(also, "since") < number_of(entry, "since"))
+	if (field_int(also, "since") < field_int(entry, "since"))
 		json_object_set(entry, "since", json_object_get(also, "since"));
-	if (strcmp(held_text(entry, "state"), "flows") == 0)
+	if (strcmp(field_text(entry, "state"), "flows") == 0)
 		json_object_set(entry, "state", json_object_get(also, "state"));
 	if (strcmp(way_of(entry), KERNEL) == 0)
 		json_object_set_new(entry, "way", json_string(way_of(also)));
@@ -85,7 +81,7 @@ static void drop_remote_programs(json_t *entry, const char *node)
 
 	json_array_foreach(json_object_get(entry, "ends"), i, end)
 	{
-		if (strcmp(held_text(end, "node"), node))
+		if (strcmp(field_text(end, "node"), node))
 			json_object_del(end, "program");
 	}
 }
@@ -98,11 +94,11 @@ static void add(struct question *q, const char *node, json_t *list)
 	json_array_foreach(list, i, entry)
 	{
 		drop_remote_programs(entry, node);
-		had = json_object_get(q->entries, held_text(entry, "key"));
+		had = json_object_get(q->entries, field_text(entry, "key"));
 		if (had)
 			join(had, entry);
 		else
-			json_object_set(q->entries, held_text(entry, "key"), entry);
+			json_object_set(q->entries, field_text(entry, "key"), entry);
 	}
 }
 
@@ -113,15 +109,15 @@ static const char *node_of(struct netd *n, json_t *end)
 {
 	struct app_value v;
 
-	if (*held_text(end, "app") && objects_app(&n->sets, held_text(end, "app"), &v, NULL))
+	if (*field_text(end, "app") && objects_app(&n->sets, field_text(end, "app"), &v, NULL))
 		return member_name(n->member, v.node);
-	return held_text(end, "node");
+	return field_text(end, "node");
 }
 
 static int migrated_rank(json_t *end)
 {
-	if (!*held_text(end, "app"))
-		return !*held_text(end, "program");
+	if (!*field_text(end, "app"))
+		return !*field_text(end, "program");
 	return json_object_get(end, "stayed") ? 2 : 3;
 }
 
@@ -144,13 +140,13 @@ static json_t *show(struct netd *n, json_t *entry)
 		app = peer;
 		peer = json_array_get(ends, 0);
 	}
-	o = json_pack("{ss ss ss ss ss ss ss ss sI sI ss ss}", "kind", held_text(entry, "kind"), "app",
-		      held_text(app, "app"), "node", node_of(n, app), "address", held_text(app, "address"),
-		      "peer_app", held_text(peer, "app"), "peer_program", held_text(peer, "program"),
-		      "peer_node", node_of(n, peer), "peer_address", held_text(peer, "address"), "sent",
-		      number_of(app, "sent"), "received", number_of(peer, "sent"), "state",
-		      held_text(entry, "state"), "way", way_of(entry));
-	ctl_time_set(o, "since", (uint64_t)number_of(entry, "since") * 1000);
+	o = json_pack("{ss ss ss ss ss ss ss ss sI sI ss ss}", "kind", field_text(entry, "kind"), "app",
+		      field_text(app, "app"), "node", node_of(n, app), "address", field_text(app, "address"),
+		      "peer_app", field_text(peer, "app"), "peer_program", field_text(peer, "program"),
+		      "peer_node", node_of(n, peer), "peer_address", field_text(peer, "address"), "sent",
+		      field_int(app, "sent"), "received", field_int(peer, "sent"), "state",
+		      field_text(entry, "state"), "way", way_of(entry));
+	ctl_time_set(o, "since", (uint64_t)field_int(entry, "since") * 1000);
 	return o;
 }
 
@@ -173,12 +169,12 @@ static json_t *show_all(struct question *q)
 /* A connection does not show which end is the server, so the other one is assumed to be, as in ssi-streams. */
 static void add_server(struct question *q, const char *kind, json_t *own, json_t *other, json_t *open)
 {
-	const char *name = held_text(other, "address"), *port = strrchr(name, ':');
+	const char *name = field_text(other, "address"), *port = strrchr(name, ':');
 	bool tcp = strcmp(kind, "tcp") == 0;
 	char text[32];
 
-	if (strcmp(held_text(own, "app"), q->app) || !strcmp(kind, "pipe") ||
-	    (tcp && (!port || !*held_text(own, "program"))))
+	if (strcmp(field_text(own, "app"), q->app) || !strcmp(kind, "pipe") ||
+	    (tcp && (!port || !*field_text(own, "program"))))
 		return;
 	if (tcp) {
 		snprintf(text, sizeof(text), SERVED_PORT, (unsigned int)atoi(port + 1), "");
@@ -186,7 +182,7 @@ static void add_server(struct question *q, const char *kind, json_t *own, json_t
 	}
 	json_object_set_new(open, strncmp(name, "/var/run/", 9) ? name : name + 4,
 			    json_pack("{ss ss}", "node", node_of(q->netd, other), "app",
-				      held_text(other, "app")));
+				      field_text(other, "app")));
 }
 
 static json_t *open_servers(struct question *q)
@@ -198,7 +194,7 @@ static json_t *open_servers(struct question *q)
 	{
 		ends = json_object_get(entry, "ends");
 		for (size_t i = 0; i < 2; i++)
-			add_server(q, held_text(entry, "kind"), json_array_get(ends, i),
+			add_server(q, field_text(entry, "kind"), json_array_get(ends, i),
 				   json_array_get(ends, !i), open);
 	}
 	return json_pack("{so}", "open", open);
@@ -224,7 +220,7 @@ static void on_nodes_replied(void *arg, json_t *answers);
 /* A `node` of 0 queries all nodes. `rest` is NULL, or a partial reply whose continuation is wanted. */
 static void ask(struct question *q, uint32_t node, json_t *rest)
 {
-	json_t *request = json_pack("{sI sI}", "list", number_of(rest, "list"), "at", number_of(rest, "at"));
+	json_t *request = json_pack("{sI sI}", "list", field_int(rest, "list"), "at", field_int(rest, "at"));
 
 	q->pending++;
 	datapath_ask(q->netd->datapath, node, "streams", request, ASK_MS, on_nodes_replied, q);
@@ -273,7 +269,7 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	struct question q = {.netd = arg, .call = call};
 
-	snprintf(q.app, sizeof(q.app), "%s", held_text(request, "app"));
+	snprintf(q.app, sizeof(q.app), "%s", field_text(request, "app"));
 	if (!*q.app || !q.netd->datapath || !begin(&q))
 		peer_call_answer(call, json_object());
 }

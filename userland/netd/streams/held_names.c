@@ -10,6 +10,7 @@
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/kernel/nl.h"
 #include "userland/lib/kernel/cgroup_root.h"
@@ -26,12 +27,12 @@ static json_t *end_of(json_t *entry, size_t i)
 
 static bool is_unix(json_t *entry)
 {
-	return strcmp(held_text(entry, "kind"), "unix") == 0;
+	return strcmp(field_text(entry, "kind"), "unix") == 0;
 }
 
 static bool is_tcp(json_t *entry)
 {
-	return strcmp(held_text(entry, "kind"), "tcp") == 0;
+	return strcmp(field_text(entry, "kind"), "tcp") == 0;
 }
 
 /* Index an endpoint by its inode number. */
@@ -74,8 +75,7 @@ static void find_pairs(json_t *entries)
 	size_t i;
 
 	json_array_foreach(entries, i, entry) if (is_unix(entry))
-		set_by(others, (uint32_t)json_integer_value(json_object_get(end_of(entry, 0), "inode")),
-		       end_of(entry, 1));
+		set_by(others, (uint32_t)field_int(end_of(entry, 0), "inode"), end_of(entry, 1));
 	if (json_object_size(others) && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
 		nl_dump(nl, sock_diag_unix(&request, NLM_F_DUMP, body), NULL, record_unix_peer, others);
 	nl_close(nl);
@@ -133,8 +133,8 @@ static void find_holders(json_t *entries)
 
 	json_array_foreach(entries, i, entry) for (size_t e = 0; e < 2 && is_tcp(entry); e++)
 	{
-		snprintf(name, sizeof(name), "%s %s", held_text(end_of(entry, e), "address"),
-			 held_text(end_of(entry, !e), "address"));
+		snprintf(name, sizeof(name), "%s %s", field_text(end_of(entry, e), "address"),
+			 field_text(end_of(entry, !e), "address"));
 		json_object_set(s.by_name, name, end_of(entry, e));
 	}
 	if (json_object_size(s.by_name) && sockdiag_open(&diag) == 0)
@@ -166,7 +166,7 @@ static void read_line(int pid, const char *file, const char *begin, char *out, i
 
 static void name_end(json_t *end)
 {
-	int pid = (int)json_integer_value(json_object_get(end, "pid"));
+	int pid = (int)field_int(end, "pid");
 	char comm[32] = "", cgroup[512] = "", *app, *scope;
 
 	json_object_del(end, "pid");
@@ -177,7 +177,7 @@ static void name_end(json_t *end)
 	read_line(pid, "cgroup", "0::", cgroup, sizeof(cgroup));
 	app = strstr(cgroup, SCOPE);
 	scope = app ? strstr(app, APP_SCOPE_SUFFIX) : NULL;
-	if (!*held_text(end, "app") && scope) {
+	if (!*field_text(end, "app") && scope) {
 		*scope = '\0';
 		app_scope_undo(app);
 		json_object_set_new(end, "app", json_string(app + strlen(SCOPE)));
@@ -192,14 +192,13 @@ static void name_end(json_t *end)
 static void set_key(json_t *entry)
 {
 	json_t *a = end_of(entry, 0), *b = end_of(entry, 1), *key;
-	json_int_t first = json_integer_value(json_object_get(a, "inode")),
-		   second = json_integer_value(json_object_get(b, "inode"));
+	json_int_t first = field_int(a, "inode"), second = field_int(b, "inode");
 
 	if (is_unix(entry))
-		key = json_sprintf("%s %lld %lld", held_text(b, "node"), first < second ? first : second,
+		key = json_sprintf("%s %lld %lld", field_text(b, "node"), first < second ? first : second,
 				   first < second ? second : first);
 	else
-		key = json_sprintf("%s %s", held_text(a, "address"), held_text(b, "address"));
+		key = json_sprintf("%s %s", field_text(a, "address"), field_text(b, "address"));
 	json_object_set_new(entry, "key", key);
 	if (first > second)
 		json_object_set_new(entry, "ends", json_pack("[OO]", b, a));

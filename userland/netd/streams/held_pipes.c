@@ -11,10 +11,11 @@
 #include <sys/sysmacros.h>
 
 #include "held.h"
+#include "userland/lib/util/json_fields.h"
 
 static bool is_pipe(json_t *entry)
 {
-	return strcmp(held_text(entry, "kind"), "pipe") == 0;
+	return strcmp(field_text(entry, "kind"), "pipe") == 0;
 }
 
 static json_t *find(json_t *pipes, const struct statx *sx)
@@ -23,9 +24,8 @@ static json_t *find(json_t *pipes, const struct statx *sx)
 	size_t i;
 
 	json_array_foreach(pipes, i,
-			   entry) if ((ino_t)json_integer_value(json_object_get(entry, "inode")) ==
-					      sx->stx_ino &&
-				      (dev_t)json_integer_value(json_object_get(entry, "device")) ==
+			   entry) if ((ino_t)field_int(entry, "inode") == sx->stx_ino &&
+				      (dev_t)field_int(entry, "device") ==
 					      makedev(sx->stx_dev_major, sx->stx_dev_minor)) return entry;
 	return NULL;
 }
@@ -35,7 +35,7 @@ static void record_pipe_owner(json_t *entry, bool writes, int pid)
 {
 	json_t *end = json_array_get(json_object_get(entry, "ends"), !writes);
 
-	if (!*held_text(end, "app") && !json_object_get(end, "pid"))
+	if (!*field_text(end, "app") && !json_object_get(end, "pid"))
 		json_object_set_new(end, "pid", json_integer(pid));
 }
 
@@ -90,7 +90,6 @@ void held_pipes(json_t *entries)
 
 	json_array_foreach(entries, i, entry) if (is_pipe(entry)) json_array_append(pipes, entry);
 	if (json_array_size(pipes))
-		scan_processes(pipes,
-			       (int)json_integer_value(json_object_get(json_array_get(pipes, 0), "holder")));
+		scan_processes(pipes, (int)field_int(json_array_get(pipes, 0), "holder"));
 	json_decref(pipes);
 }

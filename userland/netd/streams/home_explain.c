@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"
 
@@ -100,28 +101,28 @@ static void ask(struct question *q, uint32_t node, const char *op, peer_answer_f
 }
 
 /* An open connection matters only if it leads to another server than the other rules. */
-static void on_open_reply(void *arg, int status, json_t *said)
+static void on_open_reply(void *arg, int status, json_t *reply)
 {
 	_free_ struct question *q = arg;
-	json_t *server = for_port(q, json_object_get(said, "open"));
+	json_t *server = for_port(q, json_object_get(reply, "open"));
 	struct homes_route way;
 
 	if (!q->netd->member)
 		ctl_fail(q->request, CTL_FAILED, NULL, "netd is shutting down");
 	else if (server && explain_route(q, &way) != &moves &&
-		 way.node != member_find(q->netd->member, held_text(server, "node")))
-		answer_with(q, &connected, held_text(server, "node"), held_text(server, "app"));
+		 way.node != member_find(q->netd->member, field_text(server, "node")))
+		answer_with(q, &connected, field_text(server, "node"), field_text(server, "app"));
 	else
 		answer(q);
 }
 
-static void on_node_reply(void *arg, int status, json_t *said)
+static void on_node_reply(void *arg, int status, json_t *reply)
 {
 	_free_ struct question *q = arg;
 	struct member *m = q->netd->member;
 
-	q->served = for_port(q, json_object_get(said, "names"));
-	if (!served_relays(said))
+	q->served = for_port(q, json_object_get(reply, "names"));
+	if (!served_relays(reply))
 		q->mode = STREAMS_STAY;
 	if (status < 0 || !m)
 		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);

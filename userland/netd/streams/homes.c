@@ -149,7 +149,7 @@ static uint64_t relays_until_ms[NODES_MAX + 1]; /* by uv_now(); saves a round tr
 
 static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node);
 
-static void on_node_reply(void *arg, int status, json_t *said)
+static void on_node_reply(void *arg, int status, json_t *reply)
 {
 	struct query *q = arg;
 	struct netd *n = q->netd;
@@ -158,8 +158,8 @@ static void on_node_reply(void *arg, int status, json_t *said)
 		answer(q->request, "later", NULL);
 	} else if (q->near) {
 		answer_node(n, q->request,
-			    json_object_get(json_object_get(said, "names"), q->name) ? q->near : q->node);
-	} else if (served_relays(said)) {
+			    json_object_get(json_object_get(reply, "names"), q->name) ? q->near : q->node);
+	} else if (served_relays(reply)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
 	} else {

@@ -9,6 +9,7 @@
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -146,18 +147,18 @@ static void add_names(struct netd *n, const char *home, const char *target, json
 
 static void peer_localhost(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *home = json_string_value(json_object_get(request, "home"));
+	const char *home = field_string(request, "home");
 	struct netd *n = arg;
 	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[localhost_mode(n)]);
 
 	if (home && n->member)
-		add_names(n, home, json_string_value(json_object_get(request, "target")), answer);
+		add_names(n, home, field_string(request, "target"), answer);
 	peer_call_answer(call, answer);
 }
 
 bool served_relays(json_t *answer)
 {
-	int mode = streams_mode_named(json_string_value(json_object_get(answer, "mode")));
+	int mode = streams_mode_named(field_string(answer, "mode"));
 
 	return mode >= 0 && mode != STREAMS_STAY;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -236,13 +237,13 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node, co
 }
 
 /* Connections that were relayed before the mode was changed to stay must continue. */
-static void on_mode_reply(void *arg, int status, json_t *said)
+static void on_mode_reply(void *arg, int status, json_t *reply)
 {
 	struct opening *o = arg;
 
 	if (status < 0 || !o->netd->member)
 		answer(o->request, "later", NULL);
-	else if (o->is_call ? served_relays(said) : json_object_get(said, "mode") != NULL)
+	else if (o->is_call ? served_relays(reply) : json_object_get(reply, "mode") != NULL)
 		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
 	else
 		answer(o->request, "ended", NULL);
@@ -345,8 +346,8 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	const char *app = json_string_value(json_object_get(hello, "app"));
-	bool calls = json_is_true(json_object_get(hello, "calls"));
+	const char *app = field_string(hello, "app");
+	bool calls = field_true(hello, "calls");
 
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
 	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_name(n->member, from), stream) <
@@ -363,9 +364,9 @@ static void home_answer(struct ctl_request *r, bool ended)
 	answer(r, ended ? "ended" : "there", NULL);
 }
 
-static void on_home_reply(void *arg, int status, json_t *said)
+static void on_home_reply(void *arg, int status, json_t *reply)
 {
-	home_answer(arg, status == 0 && json_is_false(json_object_get(said, "there")));
+	home_answer(arg, status == 0 && json_is_false(json_object_get(reply, "there")));
 }
 
 /*
@@ -406,7 +407,7 @@ static bool is_home(const char *home)
 
 static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *home = json_string_value(json_object_get(request, "home"));
+	const char *home = field_string(request, "home");
 
 	(void)arg;
 	(void)from;

@@ -16,6 +16,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
@@ -143,7 +144,7 @@ static int claim_layer(void)
 
 int app_image_claim(void)
 {
-	const char *layer = json_string_value(json_object_get(run.opts.image, "layer"));
+	const char *layer = field_string(run.opts.image, "layer");
 	int err;
 
 	if (!run.opts.image || (scratch.lock >= 0 && layer && data_dirs_overlap(scratch.dir, layer)))
@@ -258,10 +259,10 @@ void app_image_open_pipe(int pipe)
 
 int app_image_signal(int sig)
 {
-	return sig == SIGTERM ? (int)json_integer_value(json_object_get(run.opts.image, "stop")) ?: sig : sig;
+	return sig == SIGTERM ? (int)field_int(run.opts.image, "stop") ?: sig : sig;
 }
 
 const char *app_image_workdir(void)
 {
-	return run.opts.image ? json_string_value(json_object_get(run.opts.image, "workdir")) ?: "/" : NULL;
+	return run.opts.image ? field_string(run.opts.image, "workdir") ?: "/" : NULL;
 }

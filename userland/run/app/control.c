@@ -21,6 +21,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
@@ -156,13 +157,13 @@ static void add_rest(json_t *line, int fd)
 
 static void conn_line(struct conn *c, json_t *line)
 {
-	struct supervisor_request rq = {c->serial, json_integer_value(json_object_get(line, "id"))};
+	struct supervisor_request rq = {c->serial, field_int(line, "id")};
 	/* Take an fd only if the request announces one. A queued fd may belong to the next line. */
-	int fd = json_is_true(json_object_get(line, "fd")) ? jsonline_take_fd(&c->line) : -1;
+	int fd = field_true(line, "fd") ? jsonline_take_fd(&c->line) : -1;
 
-	if (fd >= 0 && json_is_true(json_object_get(line, "rest"))) {
+	if (fd >= 0 && field_true(line, "rest")) {
 		add_rest(line, fd);
-		fd = json_is_true(json_object_get(line, "both")) ? jsonline_take_fd(&c->line) : -1;
+		fd = field_true(line, "both") ? jsonline_take_fd(&c->line) : -1;
 	}
 	handlers->request(rq, line, fd);
 }

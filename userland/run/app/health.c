@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/restart.h"
 #include "userland/run/app/health_probe.h"
@@ -44,7 +45,7 @@ static struct {
 	char why[WHY_MAX];   /* reason for the last failure, or "" */
 	pid_t probe;	     /* PID in the application's namespace, or 0 */
 	struct watch output; /* the probe's stdout and stderr */
-	char said[4096];     /* tail of the probe's output */
+	char tail[4096];     /* tail of the probe's output */
 	size_t len;
 	bool end_wanted;
 	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
@@ -144,13 +145,13 @@ static bool read_probe_output(void)
 {
 	char text[1024];
 	ssize_t n = read(health.output.fd, text, sizeof(text));
-	size_t room = sizeof(health.said) - 1, old;
+	size_t room = sizeof(health.tail) - 1, old;
 
 	if (n <= 0)
 		return false;
 	old = health.len + (size_t)n > room ? health.len + (size_t)n - room : 0;
-	memmove(health.said, health.said + old, health.len - old);
-	memcpy(health.said + health.len - old, text, (size_t)n);
+	memmove(health.tail, health.tail + old, health.len - old);
+	memcpy(health.tail + health.len - old, text, (size_t)n);
 	health.len += (size_t)n - old;
 	return true;
 }
@@ -165,7 +166,7 @@ static void on_output(struct watch *w, short revents)
 /* Gets the last line of the probe's output. */
 static void last_output_line(char why[WHY_MAX])
 {
-	char *text = health.said, *line;
+	char *text = health.tail, *line;
 
 	for (int kb = 0; kb < 64 && read_probe_output(); kb++)
 		; /* a pipe holds at most 64 KiB */
@@ -348,21 +349,20 @@ json_t *health_export(void)
 
 static void import_progress(json_t *state)
 {
-	json_int_t verdict = json_integer_value(json_object_get(state, "verdict"));
+	json_int_t verdict = field_int(state, "verdict");
 
 	health.verdict = verdict >= VERDICT_NONE && verdict <= VERDICT_ENDED ? verdict : VERDICT_NONE;
-	health.failures = (int)json_integer_value(json_object_get(state, "failures"));
-	health.end_wanted = json_is_true(json_object_get(state, "end_wanted"));
-	health.running_since = loop_now_ms() - json_integer_value(json_object_get(state, "running_ms"));
-	snprintf(health.why, sizeof(health.why), "%s",
-		 json_string_value(json_object_get(state, "why")) ?: "");
+	health.failures = (int)field_int(state, "failures");
+	health.end_wanted = field_true(state, "end_wanted");
+	health.running_since = loop_now_ms() - field_int(state, "running_ms");
+	snprintf(health.why, sizeof(health.why), "%s", field_text(state, "why"));
 }
 
 void health_import(json_t *state, bool from_checkpoint)
 {
 	if (!run.opts.health.what)
 		return;
-	run.opts.health.served |= json_is_true(json_object_get(state, "served"));
+	run.opts.health.served |= field_true(state, "served");
 	import_progress(from_checkpoint ? NULL : state);
 	report_verdict();
 	if (health.verdict != VERDICT_ENDED) {

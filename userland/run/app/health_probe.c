@@ -19,6 +19,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/health_http.h"
 #include "userland/run/app/command.h"
 
@@ -95,7 +96,7 @@ static bool node_has_lease(void)
 	if (netdclient_call("status", NULL, NULL, NULL, &answer) < 0)
 		return false;
 	status = json_array_get(json_object_get(answer, "result"), 0);
-	may = json_integer_value(json_object_get(status, "lease_left_ms")) > 0;
+	may = field_int(status, "lease_left_ms") > 0;
 	json_decref(answer);
 	return may;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/units.h"
 
 #define MS_MIN 100
@@ -85,7 +86,7 @@ json_t *health_to_json(const struct health_spec *h)
 
 static int between(json_t *from, const char *key, int min, int max)
 {
-	json_int_t n = json_integer_value(json_object_get(from, key));
+	json_int_t n = field_int(from, key);
 
 	return n < min || n > max ? 0 : (int)n;
 }
@@ -100,6 +101,6 @@ void health_from_json(struct health_spec *h, json_t *from)
 	h->interval_ms = between(from, "interval_ms", MS_MIN, MS_MAX);
 	h->timeout_ms = between(from, "timeout_ms", MS_MIN, MS_MAX);
 	h->failures = between(from, "failures", 1, HEALTH_FAILURES_MAX);
-	h->served = json_is_true(json_object_get(from, "served"));
+	h->served = field_true(from, "served");
 	health_defaults(h);
 }

@@ -25,6 +25,7 @@
 
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/run/base/inbox.h"
@@ -287,9 +288,9 @@ static void on_announcement_timeout(struct timer *t)
 
 void notice_tell(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *what = json_string_value(json_object_get(args, "what")) ?: "";
-	const char *node = json_string_value(json_object_get(args, "node")) ?: "";
-	json_int_t max = json_integer_value(json_object_get(args, "limit_ms"));
+	const char *what = field_text(args, "what");
+	const char *node = field_text(args, "node");
+	json_int_t max = field_int(args, "limit_ms");
 	enum notice_what notice = strcmp(what, "saving") ? NOTICE_MOVING : NOTICE_SAVING;
 
 	(void)fd;

@@ -20,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/app_rules.h"
 #include "userland/lib/proto/supervisor.h"
@@ -688,7 +689,7 @@ static bool share_options_invalid(struct run_opts *o)
 
 static bool is_empty_rule(const struct run_opts *o, const char *key)
 {
-	return !*(json_string_value(json_object_get(o->rules, key)) ?: "-");
+	return !*(field_or_dash(o->rules, key));
 }
 
 /* Returns the reason why the placement options do not fit together, or NULL. */
@@ -882,15 +883,14 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 		o->local_tcp = LOCAL_TCP_SPIN;
 	o->calls_all = has_flag(flags, "calls-all");
 	o->follows = has_flag(flags, "follows");
-	o->recorded = json_is_true(json_object_get(desc, "record"));
+	o->recorded = field_true(desc, "record");
 	o->share = strchr(name, '@');
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));
 	o->image = json_incref(json_object_get(desc, "image"));
-	snprintf(o->hostname, sizeof(o->hostname), "%s",
-		 json_string_value(json_object_get(desc, "hostname")) ?: "");
+	snprintf(o->hostname, sizeof(o->hostname), "%s", field_text(desc, "hostname"));
 	o->by_client = has_flag(flags, "by-client");
-	o->weight = (int)json_integer_value(json_object_get(desc, "weight"));
+	o->weight = (int)field_int(desc, "weight");
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
 	o->cmd = strings(cmd, NULL);
 	o->data = strings(data, &o->n_data);

@@ -80,7 +80,7 @@ static void on_worker_event(struct watch *watch, short revents)
 
 	(void)revents;
 	while (w->busy && n > 0 && (r = jsonline_next(&w->line, &message)) > 0) {
-		w->said(message);
+		w->on_message(message);
 		json_decref(message);
 	}
 	if (!w->busy || (r >= 0 && (n > 0 || n == -EAGAIN)))

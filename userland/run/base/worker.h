@@ -18,8 +18,8 @@ struct worker {
 	struct watch w;
 	pid_t pid; /* our child; 0 if it runs under PID 1 */
 	bool busy;
-	void (*said)(json_t *message); /* called for each message, which is borrowed */
-	void (*ended)(void);	       /* called when the worker's socket closes */
+	void (*on_message)(json_t *message); /* called for each message, which is borrowed */
+	void (*ended)(void);		     /* called when the worker's socket closes */
 };
 
 /*

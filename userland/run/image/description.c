@@ -12,17 +12,13 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/image/healthcheck.h"
 #include "userland/run/image/import.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
 
 /* Makes a string from the image safe for a terminal. The result is valid until the next call. */
 static const char *shown(const char *text)
@@ -139,7 +135,7 @@ static bool is_mounted(json_t *mounts, const char *place, bool or_above)
 
 	json_array_foreach(mounts, i, m)
 	{
-		const char *its = text_of(m, "place");
+		const char *its = field_text(m, "place");
 
 		if (!strcmp(its, place) ||
 		    (or_above && strlen(its) < strlen(place) && data_dirs_overlap(its, place)))
@@ -152,14 +148,15 @@ static void insert_sorted(json_t *mounts, json_t *mount)
 {
 	size_t at = json_array_size(mounts);
 
-	while (at && strcmp(text_of(json_array_get(mounts, at - 1), "place"), text_of(mount, "place")) > 0)
+	while (at &&
+	       strcmp(field_text(json_array_get(mounts, at - 1), "place"), field_text(mount, "place")) > 0)
 		at--;
 	json_array_insert(mounts, at, mount);
 }
 
 static int add_given(json_t *mounts, int root, json_t *mount)
 {
-	const char *given = text_of(mount, "place");
+	const char *given = field_text(mount, "place");
 	char place[PATH_MAX];
 
 	if (!resolve_place(root, given, place) || is_reserved(place) || is_mounted(mounts, place, false)) {
@@ -230,7 +227,7 @@ static int set_mounts(json_t *description, int root, json_t *config, json_t *giv
 /* As with podman, a number gets a name, because many programs fail without one. */
 static void name_user(json_t *description, const struct image_user *user)
 {
-	const char *home = text_of(description, "workdir");
+	const char *home = field_text(description, "workdir");
 
 	if (user->unnamed_user)
 		json_object_set_new(description, "passwd",
@@ -260,7 +257,7 @@ static void warn_about_architecture(const char *reference, const char *architect
 
 static int apply_config(const struct image_options *o, int root, json_t *config, struct image_start *out)
 {
-	const char *workdir = o->workdir ?: text_of(config, "WorkingDir");
+	const char *workdir = o->workdir ?: field_text(config, "WorkingDir");
 
 	if (!json_string_length(json_array_get(out->cmd, 0))) {
 		log_err("%s has no command; add one after the options", o->reference);
@@ -269,7 +266,7 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 	json_object_set_new(out->description, "workdir",
 			    json_sprintf("%s%.4000s", *workdir == '/' ? "" : "/", workdir));
 	out->env = build_environment(config, o,
-				     out->user.unnamed_user ? text_of(out->description, "workdir")
+				     out->user.unnamed_user ? field_text(out->description, "workdir")
 				     : *out->user.home	    ? out->user.home
 							    : "/");
 	name_user(out->description, &out->user);
@@ -277,7 +274,7 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 	json_object_set_new(out->description, "health",
 			    image_healthcheck(json_object_get(config, "Healthcheck")));
 	json_object_set_new(out->description, "stop",
-			    json_integer(stop_signal(text_of(config, "StopSignal"))));
+			    json_integer(stop_signal(field_text(config, "StopSignal"))));
 	return set_mounts(out->description, root, config, o->mounts);
 }
 
@@ -291,7 +288,7 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 	*out = (struct image_start){.description = image_import(o->reference, o->pull)};
 	if (!out->description)
 		return -1;
-	image = root_open_image(text_of(out->description, "file"));
+	image = root_open_image(field_text(out->description, "file"));
 	root = image < 0 ? image : image_open_direct(image, ROOT_FILES, O_PATH | O_DIRECTORY);
 	if (root < 0) {
 		log_err("cannot mount %s: %s; the kernel needs the modules erofs and loop", o->reference,
@@ -301,8 +298,8 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 	file = image_open_direct(image, ROOT_CONFIG, O_RDONLY);
 	all = json_loadfd(file, 0, NULL);
 	config = json_object_get(all, "config");
-	warn_about_architecture(o->reference, text_of(all, "architecture"));
-	user = user ?: text_of(config, "User");
+	warn_about_architecture(o->reference, field_text(all, "architecture"));
+	user = user ?: field_text(config, "User");
 	out->cmd = build_command(config, o->entrypoint, args);
 	if (!all)
 		log_err("%s has an invalid configuration; build the image again", o->reference);
@@ -322,9 +319,9 @@ int image_provide(json_t *description)
 	json_t *stored;
 	int err = -1;
 
-	if (access(text_of(description, "file"), F_OK) == 0)
+	if (access(field_text(description, "file"), F_OK) == 0)
 		return 0;
-	image_reference_pin(text_of(description, "reference"), text_of(description, "digest"), pinned);
+	image_reference_pin(field_text(description, "reference"), field_text(description, "digest"), pinned);
 	stored = image_import(pinned, PULL_DEFAULT);
 	if (json_equal(json_object_get(stored, "digest"), json_object_get(description, "digest")))
 		err = json_object_set(description, "file", json_object_get(stored, "file"));
@@ -344,10 +341,10 @@ static int read_mount(json_t *mount, struct image_mount *out)
 					    [IMAGE_BIND_READ_ONLY] = "read-only",
 					    [IMAGE_NODE_FILE] = "node"};
 
-	out->source = text_of(mount, "source");
-	out->place = text_of(mount, "place");
+	out->source = field_text(mount, "source");
+	out->place = field_text(mount, "place");
 	for (out->kind = IMAGE_VOLUME; out->kind <= IMAGE_NODE_FILE; out->kind++)
-		if (!strcmp(text_of(mount, "kind"), kinds[out->kind]))
+		if (!strcmp(field_text(mount, "kind"), kinds[out->kind]))
 			return *out->source == '/' && *out->place == '/' ? 0 : -EPROTO;
 	return -EPROTO;
 }
@@ -356,10 +353,10 @@ int image_select(json_t *description)
 {
 	json_t *mounts = json_object_get(description, "mounts");
 	const size_t n = json_array_size(mounts);
-	const json_int_t layout = json_integer_value(json_object_get(description, "layout"));
+	const json_int_t layout = field_int(description, "layout");
 	size_t used = 0;
 	_free_ struct image_mount *list = calloc(n + 1, sizeof(*list));
-	int err = !list ? -ENOMEM : image_is_layer(text_of(description, "layer")) ? 0 : -EPROTO;
+	int err = !list ? -ENOMEM : image_is_layer(field_text(description, "layer")) ? 0 : -EPROTO;
 
 	for (size_t i = 0; !err && i < n; i++) {
 		err = read_mount(json_array_get(mounts, i), &list[used]);
@@ -369,15 +366,14 @@ int image_select(json_t *description)
 		return err ?: -EPROTO;
 	free(image_root.mounts);
 	image_root = (struct image_root){
-		.file = text_of(description, "file"),
-		.layer = text_of(description, "layer"),
+		.file = field_text(description, "file"),
+		.layer = field_text(description, "layer"),
 		.mounts = take_ptr(list),
 		.n_mounts = used,
 		.layout = (enum image_layout)layout,
-		.nested = layout >= IMAGE_LAYOUT_RUNTIME &&
-			  !json_is_true(json_object_get(description, "init")),
-		.passwd_entry = text_of(description, "passwd"),
-		.group_entry = text_of(description, "group"),
+		.nested = layout >= IMAGE_LAYOUT_RUNTIME && !field_true(description, "init"),
+		.passwd_entry = field_text(description, "passwd"),
+		.group_entry = field_text(description, "group"),
 	};
 	return 0;
 }

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define NS_PER_MS	 1000000
 #define DEFAULT_MS	 30000 /* Docker's defaults */
@@ -31,7 +32,7 @@ static char *command_of(json_t *test)
 
 static int ms_of(json_t *given, const char *key)
 {
-	json_int_t ns = json_integer_value(json_object_get(given, key));
+	json_int_t ns = field_int(given, key);
 
 	return ns <= 0 ? DEFAULT_MS : (int)MAX(SHORTEST_MS, MIN(ns / NS_PER_MS, LONGEST_MS));
 }
@@ -39,7 +40,7 @@ static int ms_of(json_t *given, const char *key)
 json_t *image_healthcheck(json_t *given)
 {
 	_free_ char *what = command_of(json_object_get(given, "Test"));
-	json_int_t failures = json_integer_value(json_object_get(given, "Retries"));
+	json_int_t failures = field_int(given, "Retries");
 
 	if (!what)
 		return NULL;

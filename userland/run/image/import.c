@@ -21,6 +21,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/store.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/image/login.h"
@@ -345,7 +346,7 @@ json_t *image_import(const char *reference, enum image_pull pull)
 		log_err("%s is not stored on this node; omit --pull never", reference);
 	if (stored ? !compares : pull == PULL_NEVER)
 		return stored;
-	err = update(&im, json_string_value(json_object_get(stored, "digest")) ?: "");
+	err = update(&im, field_text(stored, "digest"));
 	if (stored && err < 0 && pull == PULL_DEFAULT && !im.changed && !interrupted) {
 		log_warn("using the stored copy of %s, because %s", reference, im.error);
 		return stored;

@@ -14,12 +14,6 @@
 #define TABLE_MAX (16 << 20)
 #define ID_MAX	  0x7fffffff /* the supervisor protocol has signed IDs */
 
-static void close_file(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 /* The file may be a FIFO, or be very large. */
 static FILE *open_table(int root, const char *path)
 {
@@ -42,7 +36,7 @@ static bool is_id(const char *text, unsigned int *id)
 /* A number needs no entry. `name` receives the entry's name, or stays empty. */
 static bool find_user(int root, const char *user, struct image_user *out, char name[256])
 {
-	_cleanup_(close_file) FILE *f = open_table(root, "/etc/passwd");
+	_fclose_ FILE *f = open_table(root, "/etc/passwd");
 	bool numeric = is_id(user, &out->uid);
 	const struct passwd *pw;
 
@@ -61,7 +55,7 @@ static bool find_user(int root, const char *user, struct image_user *out, char n
 
 static bool find_group(int root, const char *group, gid_t *gid, gid_t *unnamed)
 {
-	_cleanup_(close_file) FILE *f = open_table(root, "/etc/group");
+	_fclose_ FILE *f = open_table(root, "/etc/group");
 	bool numeric = is_id(group, gid);
 	const struct group *gr;
 
@@ -85,7 +79,7 @@ static void add_group(struct image_user *out, gid_t gid)
 
 static void add_memberships(int root, const char *name, struct image_user *out)
 {
-	_cleanup_(close_file) FILE *f = open_table(root, "/etc/group");
+	_fclose_ FILE *f = open_table(root, "/etc/group");
 	const struct group *gr;
 
 	while (f && (gr = fgetgrent(f)))

@@ -20,6 +20,7 @@
 #include "ckpt/task/tasks.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
 
@@ -31,7 +32,7 @@
 #define SCAN_INTERVAL_US 20000
 
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
-static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *parted, json_t *notes,
+static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *split_conns, json_t *notes,
 			     bool checkpoint)
 {
 	uint64_t pipes[3];
@@ -42,7 +43,8 @@ static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *parte
 	app_find_pids();
 	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
 											       : run.pid;
-	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, parted, notes);
+	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, split_conns,
+			  notes);
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -68,14 +70,13 @@ static void set_checkpoint_remedies(json_t *refusals)
 	json_t *r;
 	size_t i;
 
-	json_array_foreach(refusals, i, r) if (!strcmp(json_string_value(json_object_get(r, "remedy")) ?: "",
-						       CHECK_FOLLOW))
+	json_array_foreach(refusals, i, r) if (!strcmp(field_text(r, "remedy"), CHECK_FOLLOW))
 		json_object_set_new(r, "remedy",
 				    json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
 /* Removes the refusals of the first scan that a later scan does not repeat. */
-static void keep_lasting(json_t *refusals, bool without_init, json_t *parted, bool checkpoint)
+static void keep_lasting(json_t *refusals, bool without_init, json_t *split_conns, bool checkpoint)
 {
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
 		_free_ pid_t *pids = NULL;
@@ -83,7 +84,7 @@ static void keep_lasting(json_t *refusals, bool without_init, json_t *parted, bo
 
 		usleep(SCAN_INTERVAL_US);
 		pids = space_pids(&run.space);
-		again = scan_blockers(pids, without_init, parted, NULL, checkpoint);
+		again = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
@@ -93,12 +94,12 @@ static void keep_lasting(json_t *refusals, bool without_init, json_t *parted, bo
 		set_checkpoint_remedies(refusals);
 }
 
-json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint)
+json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
-	json_t *refusals = scan_blockers(pids, without_init, parted, NULL, checkpoint);
+	json_t *refusals = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
 
-	keep_lasting(refusals, without_init, parted, checkpoint);
+	keep_lasting(refusals, without_init, split_conns, checkpoint);
 	return refusals;
 }
 
@@ -116,25 +117,25 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 }
 
 /* The target node does not need the FIFOs that ssi-streams will proxy. */
-static void omit_proxied(json_t *files, json_t *parted)
+static void omit_proxied(json_t *files, json_t *split_conns)
 {
 	char key[PATH_MAX + 1];
 	json_t *entry;
 	size_t i;
 
-	json_array_foreach(parted, i, entry)
+	json_array_foreach(split_conns, i, entry)
 	{
-		snprintf(key, sizeof(key), "|%s", json_string_value(json_object_get(entry, "path")));
+		snprintf(key, sizeof(key), "|%s", field_string(entry, "path"));
 		json_object_del(files, key);
 	}
 }
 
 /* Returns the fields of the reply that come from the open files, which are read only once for all of them. */
-static json_t *inspect_files(const pid_t *pids, json_t *parted, bool with_notes, bool checkpoint)
+static json_t *inspect_files(const pid_t *pids, json_t *split_conns, bool with_notes, bool checkpoint)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	json_t *notes = with_notes ? json_array() : NULL;
-	json_t *refusals = scan_blockers(pids, true, parted, notes, checkpoint);
+	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
 
 	return json_pack("{so so so*}", "refusals", refusals, "files",
 			 ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes);
@@ -158,22 +159,22 @@ static json_t *inspect_size(void)
 
 static json_t *inspect(json_t *args)
 {
-	json_t *parted = json_is_true(json_object_get(args, "streams")) ? json_array() : NULL, *reply;
+	json_t *split_conns = field_true(args, "streams") ? json_array() : NULL, *reply;
 	bool checkpoint = !json_object_get(args, "streams"); /* only a migration has this field */
 	char why[CKPT_ERROR_MAX] = "";
 	int conns = migrate_conns(why);
 	struct fastpath_sockets sockets;
 	_free_ pid_t *pids = space_pids(&run.space);
 
-	node_names_set(json_string_value(json_object_get(args, "target_sockets")));
-	reply = inspect_files(pids, parted, json_is_true(json_object_get(args, "notes")), checkpoint);
-	keep_lasting(json_object_get(reply, "refusals"), true, parted, checkpoint);
-	omit_proxied(json_object_get(reply, "files"), parted);
+	node_names_set(field_string(args, "target_sockets"));
+	reply = inspect_files(pids, split_conns, field_true(args, "notes"), checkpoint);
+	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
+	omit_proxied(json_object_get(reply, "files"), split_conns);
 	json_object_set_new(reply, "placement", ckpt_tasks_placement(pids));
 	json_object_update_new(reply, json_pack("{so sI sb si ss si so*}", "cpu", migrate_cpu(), "memory",
 						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
 						"conns", conns, "conns_why", why, "notices",
-						(int)notice_count(), "parted", parted));
+						(int)notice_count(), "parted", split_conns));
 	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)

@@ -13,13 +13,9 @@
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/files.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/migrate/migrate_int.h"
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 /*
  * A checkpoint in a data directory would contain itself, and its restore would replace it. `path` need not
@@ -52,10 +48,10 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "try again in a moment",
 				 "the application is being migrated to its data directories on %s",
 				 run.opts.data_node);
-	else if (is_in_data(text_of(args, "dir")))
+	else if (is_in_data(field_text(args, "dir")))
 		supervisor_error(rq, "choose a directory outside its --data directories",
-				 "%s is in a data directory of the application", text_of(args, "dir"));
-	else if (ckpt_check_dir(text_of(args, "dir"), &number, error) < 0)
+				 "%s is in a data directory of the application", field_text(args, "dir"));
+	else if (ckpt_check_dir(field_text(args, "dir"), &number, error) < 0)
 		supervisor_error(
 			rq,
 			"use a directory that is empty or contains only checkpoints, and that only root "
@@ -96,9 +92,8 @@ static bool can_be_incremental(const char *dir)
 
 static int share_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *before = text_of(order, "before"), *dir = text_of(order, "dir");
-	int n = *before ? ckpt_share(before, (uint32_t)json_integer_value(json_object_get(order, "crc")), dir)
-			: 0;
+	const char *before = field_text(order, "before"), *dir = field_text(order, "dir");
+	int n = *before ? ckpt_share(before, (uint32_t)field_int(order, "crc"), dir) : 0;
 	json_t *answer = n < 0 ? json_pack("{ss}", "error", strerror(-n))
 			       : json_pack("{si sb si}", "rounds", n, "links", ckpt_links(dir), "since",
 					   n ? atoi(strrchr(before, '/') + 1) : 0);
@@ -111,7 +106,7 @@ static int share_worker(struct jsonline *to, json_t *order, int fd)
 
 static bool on_shared(json_t *answer)
 {
-	migration.rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+	migration.rounds = (unsigned int)field_int(answer, "rounds");
 	migrate_await_next();
 	return false;
 }
@@ -141,18 +136,18 @@ void migrate_share(struct supervisor_request rq, json_t *args, int fd)
 static int seal_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
-	json_int_t versions = json_integer_value(json_object_get(order, "versions"));
-	_free_ char *place = strdup(text_of(order, "dir"));
+	json_int_t versions = field_int(order, "versions");
+	_free_ char *place = strdup(field_text(order, "dir"));
 	struct ckpt_sealed s;
-	int err = ckpt_seal(text_of(order, "dir"), text_of(order, "to"), json_object_get(order, "about"), &s,
-			    error);
+	int err = ckpt_seal(field_text(order, "dir"), field_text(order, "to"),
+			    json_object_get(order, "about"), &s, error);
 	json_t *answer;
 
 	(void)fd;
 	if (err < 0)
 		return migrate_report(to, err, 0, error);
 	if (versions > 0)
-		ckpt_prune(dirname(place), text_of(json_object_get(order, "about"), "app"), s.number,
+		ckpt_prune(dirname(place), field_text(json_object_get(order, "about"), "app"), s.number,
 			   (unsigned int)versions);
 	answer = json_pack("{sI si sI}", "bytes", (json_int_t)s.bytes, "number", (int)s.number, "crc",
 			   (json_int_t)s.crc);
@@ -168,8 +163,8 @@ static bool on_sealed(json_t *answer)
 
 	if (migration.rounds) {
 		snprintf(last.version, sizeof(last.version), "%.*s/%d", (int)(slash - migration.dir),
-			 migration.dir, (int)json_integer_value(json_object_get(answer, "number")));
-		last.crc = (uint32_t)json_integer_value(json_object_get(answer, "crc"));
+			 migration.dir, (int)field_int(answer, "number"));
+		last.crc = (uint32_t)field_int(answer, "crc");
 	}
 	migration.dir[0] = '\0';
 	migrate_drop_images();
@@ -183,14 +178,14 @@ void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
 			   (run.state == RUN_FROZEN || run.state == RUN_RUNNING) && migrate_images_complete(),
 			   "a completed dump"))
 		return;
-	if (*text_of(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
+	if (*field_text(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
 		migrate_answer_error(NULL, "malformed request");
 		return;
 	}
 	migrate_mover(seal_worker,
 		      json_pack("{ss sO sO sI}", "dir", migration.dir, "to", json_object_get(args, "to"),
 				"about", json_object_get(args, "about"), "versions",
-				json_integer_value(json_object_get(args, "versions"))),
+				field_int(args, "versions")),
 		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_sealed);
 }
 
@@ -201,7 +196,7 @@ static int load_worker(struct jsonline *to, json_t *order, int fd)
 	char error[CKPT_ERROR_MAX] = "";
 	unsigned int rounds = 0;
 	uint64_t bytes = 0;
-	int err = ckpt_load(text_of(order, "from"), text_of(order, "dir"), &rounds, &bytes, error);
+	int err = ckpt_load(field_text(order, "from"), field_text(order, "dir"), &rounds, &bytes, error);
 	json_t *answer;
 
 	(void)fd;
@@ -216,7 +211,7 @@ static int load_worker(struct jsonline *to, json_t *order, int fd)
 /* Assembles the data directories from the iterations, as if these had been received one by one. */
 static bool on_loaded(json_t *answer)
 {
-	unsigned int rounds = (unsigned int)json_integer_value(json_object_get(answer, "rounds"));
+	unsigned int rounds = (unsigned int)field_int(answer, "rounds");
 
 	migration.terms = (struct migrate_terms){.from_checkpoint = true};
 	if (rounds && run.opts.n_data) {
@@ -235,7 +230,7 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;
-	if (is_in_data(text_of(args, "from"))) {
+	if (is_in_data(field_text(args, "from"))) {
 		migrate_answer_error("move the checkpoint out of that directory",
 				     "the checkpoint is in a data directory that the restore would replace");
 		return;
@@ -247,6 +242,7 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migration.program = json_incref(json_object_get(args, "program"));
-	migrate_mover(load_worker, json_pack("{ss ss}", "dir", migration.dir, "from", text_of(args, "from")),
+	migrate_mover(load_worker,
+		      json_pack("{ss ss}", "dir", migration.dir, "from", field_text(args, "from")),
 		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_loaded);
 }

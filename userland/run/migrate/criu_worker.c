@@ -16,6 +16,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -53,7 +54,7 @@ static int report_and_wait(const char *what)
 
 /* ---- Deciding whether the frozen processes may run ---- */
 
-static char permit[PATH_MAX]; /* resume token: a file to unlink before resuming; "" if none */
+static char resume_token[PATH_MAX]; /* resume token: a file to unlink before resuming; "" if none */
 
 /*
  * Blocks forever, because the processes must not run without confirmation. The supervisor's exit kills the
@@ -73,16 +74,17 @@ static int await_decision(void)
 
 	if (jsonline_recv(&supervisor_conn, &line) <= 0)
 		block_forever();
-	word = json_string_value(json_object_get(line, "do"));
+	word = field_string(line, "do");
 	go = word && strcmp(word, "go") == 0;
-	snprintf(permit, sizeof(permit), "%s", json_string_value(json_object_get(line, "permit")) ?: "");
+	snprintf(resume_token, sizeof(resume_token), "%s", field_text(line, "permit"));
 	json_decref(line);
 	return go ? 0 : -ECANCELED;
 }
 
-static void take_permit(void)
+static void take_resume_token(void)
 {
-	if (*permit && unlink(permit) < 0) /* the token is gone, so the application runs elsewhere */
+	if (*resume_token &&
+	    unlink(resume_token) < 0) /* the token is gone, so the application runs elsewhere */
 		block_forever();
 }
 
@@ -133,7 +135,7 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 	case CKPT_HELD:
 		return restore_held(j);
 	case CKPT_COULD_RUN:
-		take_permit();
+		take_resume_token();
 		return 0;
 	case CKPT_RESUMES:
 		send_field("resuming", json_true()); /* see takeover.c */
@@ -155,32 +157,27 @@ static void report_result(const struct ckpt_job *j, int err)
 		send_field("done", json_boolean(err == 0));
 }
 
-static const char *text_of(json_t *order, const char *field)
-{
-	return json_string_value(json_object_get(order, field));
-}
-
 static struct ckpt_job job_of(json_t *order, int to)
 {
 	jsonline_init(&supervisor_conn, to);
 	open_sockets_forget();
 	return (struct ckpt_job){
-		.criu = text_of(order, "criu"),
+		.criu = field_string(order, "criu"),
 		.preload = app_libexec("ssi-adopt.so"),
-		.streams = json_is_true(json_object_get(order, "streams")) ? run.opts.name : NULL,
-		.dir = text_of(order, "dir"),
-		.parent = text_of(order, "parent"),
+		.streams = field_true(order, "streams") ? run.opts.name : NULL,
+		.dir = field_string(order, "dir"),
+		.parent = field_string(order, "parent"),
 		.data = run.opts.data,
-		.data_goes = json_is_true(json_object_get(order, "data")),
-		.rounds = (unsigned int)json_integer_value(json_object_get(order, "rounds")),
+		.data_goes = field_true(order, "data"),
+		.rounds = (unsigned int)field_int(order, "rounds"),
 		.init = run.space.first,
-		.root = json_is_true(json_object_get(order, "without_init")) ? MAIN_PID : run.space.first,
-		.tcp = (enum ckpt_tcp)json_integer_value(json_object_get(order, "tcp")),
+		.root = field_true(order, "without_init") ? MAIN_PID : run.space.first,
+		.tcp = (enum ckpt_tcp)field_int(order, "tcp"),
 		.own_ipc = !run.opts.ipc_host,
-		.fresh_ipc = json_is_true(json_object_get(order, "fresh_ipc")),
-		.fastpath = json_is_true(json_object_get(order, "fastpath")),
-		.plain_fds = json_is_true(json_object_get(order, "plain_fds")),
-		.lazy = json_is_true(json_object_get(order, "lazy")),
+		.fresh_ipc = field_true(order, "fresh_ipc"),
+		.fastpath = field_true(order, "fastpath"),
+		.plain_fds = field_true(order, "plain_fds"),
+		.lazy = field_true(order, "lazy"),
 		.executed = json_object_get(order, "executed"),
 		.external = json_object_get(order, "external"),
 	};
@@ -257,8 +254,7 @@ int migrate_round_inside(const char *blob, const int *fds, int n)
 	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
-	report_result(&j, ckpt_write_round(&j, text_of(order, "base"),
-					   json_is_true(json_object_get(order, "memory"))));
+	report_result(&j, ckpt_write_round(&j, field_string(order, "base"), field_true(order, "memory")));
 	return 0;
 }
 
@@ -269,7 +265,6 @@ int migrate_take_inside(const char *blob, const int *fds, int n)
 
 	(void)n;
 	setsid();
-	report_result(
-		&j, ckpt_apply_rounds(&j, (unsigned int)json_integer_value(json_object_get(order, "upto"))));
+	report_result(&j, ckpt_apply_rounds(&j, (unsigned int)field_int(order, "upto")));
 	return 0;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Source side of a migration, up to the freeze. CRIU is started while the application runs, and then
- * freezes it. frozen.c writes the remaining state, and thaw.c handles aborts.
+ * freezes it. dump_state.c writes the remaining state, and thaw.c handles aborts.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -19,11 +19,12 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -95,11 +96,11 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	_free_ pid_t *pids = space_pids(&run.space);
 	struct migrate_terms terms = migrate_terms_of(args);
 	bool may_leave_init = terms.without_init;
-	json_t *parted = terms.streams ? json_array() : NULL;
-	json_t *list = migrate_refusals(may_leave_init, parted, terms.checkpoint);
+	json_t *split_conns = terms.streams ? json_array() : NULL;
+	json_t *list = migrate_refusals(may_leave_init, split_conns, terms.checkpoint);
 	int err;
 
-	json_decref(parted);
+	json_decref(split_conns);
 	if (json_array_size(list) > 0) {
 		migrate_stream_close();
 		notice_stayed();
@@ -131,7 +132,7 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 /* netd retries without "alone" if an IPC object appears just before the freeze. */
 static bool may_omit_ipc(json_t *args)
 {
-	return migration.terms.awaits && !run.opts.ipc_host && json_is_true(json_object_get(args, "alone"));
+	return migration.terms.awaits && !run.opts.ipc_host && field_true(args, "alone");
 }
 
 static json_t *make_dump_order(json_t *args, const pid_t *pids)
@@ -169,7 +170,7 @@ static int launch_criu(json_t *args, const pid_t *pids)
 		      ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err < 0)
 		return err;
-	migration.holder.said = on_dump_message;
+	migration.holder.on_message = on_dump_message;
 	migration.holder.ended = on_dump_exit;
 	lo_block = lo_block_fd();
 	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside,
@@ -283,9 +284,9 @@ static void dump_failed(const char *error, json_t *message)
 			 (int)(strrchr(migration.dir, '/') - migration.dir), migration.dir);
 	worker_stop(&migration.holder);
 	migrate_thawed();
-	if (json_is_true(json_object_get(message, "needs_all")))
+	if (field_true(message, "needs_all"))
 		refuse_needs_init(error);
-	else if (json_is_true(json_object_get(message, "momentary")))
+	else if (field_true(message, "momentary"))
 		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
 	else
 		migrate_answer_error(remedy, error);
@@ -293,7 +294,7 @@ static void dump_failed(const char *error, json_t *message)
 
 static void on_dump_message(json_t *message)
 {
-	const char *error = json_string_value(json_object_get(message, "error"));
+	const char *error = field_string(message, "error");
 
 	if (json_object_get(message, "ready")) {
 		criu_is_ready();

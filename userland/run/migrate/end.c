@@ -17,6 +17,7 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/home.h"
@@ -94,7 +95,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	bool stays = !run.opts.supervisor && !run.opts.detach;
 	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
 	bool was_here = run.state == RUN_RUNNING || run.state == RUN_PAUSED;
-	const char *why = json_string_value(json_object_get(args, "why"));
+	const char *why = field_string(args, "why");
 
 	(void)fd;
 	migrate_answer_error("", "the operation was aborted");
@@ -105,7 +106,8 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	 * An older netd uses no resume token. The application may then have run already, so keep the data
 	 * directories: they may be the only current copy.
 	 */
-	if (migration.phase == TARGET_RESUMES && !migration.permit[0] && !migration.terms.from_checkpoint) {
+	if (migration.phase == TARGET_RESUMES && !migration.resume_token[0] &&
+	    !migration.terms.from_checkpoint) {
 		space_close(&run.space);
 		migrate_data_over(true);
 	}
@@ -113,10 +115,10 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 		migrate_restore_undone();
 	if (run.state == RUN_FROZEN && !migrate_is_written(migration.phase))
 		departure_cancel(); /* no target can have the images, so this is the only copy */
-	destroy_local_copy(away ? json_string_value(json_object_get(args, "node"))
+	destroy_local_copy(away ? field_string(args, "node")
 				: NULL); /* NULL: the application does not run on another node */
 	if (away)
-		departure_end(json_string_value(json_object_get(args, "node")));
+		departure_end(field_string(args, "node"));
 	else
 		departure_cancel();
 	app_image_release();
@@ -152,7 +154,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 
 void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *node = json_string_value(json_object_get(args, "node"));
+	const char *node = field_string(args, "node");
 
 	if (run.state != RUN_MOVED || fd < 0) {
 		if (fd >= 0)

@@ -11,6 +11,7 @@
 
 #include "ckpt/images/images.h"
 #include "ckpt/memory/lazy.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
 
@@ -113,7 +114,7 @@ static void report_served(void *to, int err)
  */
 static int serve(struct jsonline *to, json_t *order, int listener)
 {
-	const char *dir = json_string_value(json_object_get(order, "dir"));
+	const char *dir = field_string(order, "dir");
 	int err;
 
 	worker_protect();
@@ -134,7 +135,7 @@ void migrate_lazy_start(uint64_t memory)
 		fd = ckpt_lazy_listen(migration.dir);
 	if (fd < 0) /* restore all memory up front */
 		return;
-	lazy.server.said = on_server_message;
+	lazy.server.on_message = on_server_message;
 	lazy.server.ended = on_server_lost;
 	worker_fork(&lazy.server, serve, json_pack("{ss}", "dir", migration.dir), fd);
 }

@@ -20,6 +20,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
 
@@ -213,26 +214,26 @@ pid_t *migrate_pids(void)
 struct migrate_terms migrate_terms_of(json_t *args)
 {
 	struct migrate_terms terms = {
-		.conns_apart = json_is_true(json_object_get(args, "conns")),
-		.fastpath = json_is_true(json_object_get(args, "fastpath")),
-		.without_init = json_is_true(json_object_get(args, "alone")),
-		.checkpoint = json_is_true(json_object_get(args, "save")),
-		.closed = json_is_true(json_object_get(args, "close")),
-		.queues = json_is_true(json_object_get(args, "queues")),
+		.conns_apart = field_true(args, "conns"),
+		.fastpath = field_true(args, "fastpath"),
+		.without_init = field_true(args, "alone"),
+		.checkpoint = field_true(args, "save"),
+		.closed = field_true(args, "close"),
+		.queues = field_true(args, "queues"),
 		.old_sockets = json_is_false(json_object_get(args, "socket_state")),
-		.awaits = json_is_true(json_object_get(args, "able")),
-		.streams = json_is_true(json_object_get(args, "streams")),
-		.pending = json_is_true(json_object_get(args, "pending")),
+		.awaits = field_true(args, "able"),
+		.streams = field_true(args, "streams"),
+		.pending = field_true(args, "pending"),
 	};
 
-	snprintf(terms.to, sizeof(terms.to), "%s", json_string_value(json_object_get(args, "to")) ?: "");
+	snprintf(terms.to, sizeof(terms.to), "%s", field_text(args, "to"));
 	return terms;
 }
 
 int migrate_take_dir(json_t *args)
 {
-	const char *dir = json_string_value(json_object_get(args, "dir"));
-	json_int_t rounds = json_integer_value(json_object_get(args, "rounds"));
+	const char *dir = field_string(args, "dir");
+	json_int_t rounds = field_int(args, "rounds");
 
 	if (!dir || *dir != '/' || strlen(dir) >= sizeof(migration.dir))
 		return -EINVAL;
@@ -247,7 +248,7 @@ int migrate_take_dir(json_t *args)
 
 const char *migrate_criu(json_t *args)
 {
-	const char *criu = json_string_value(json_object_get(args, "criu"));
+	const char *criu = field_string(args, "criu");
 
 	return criu && *criu ? criu : NULL;
 }

@@ -11,7 +11,7 @@
  *   round.c         source: pre-copy iterations
  *   parent.c        source: validity of the parent images of an incremental dump
  *   dump.c          source: ready and dump, up to the freeze
- *   frozen.c        source: state collected while the application is frozen
+ *   dump_state.c        source: state collected while the application is frozen
  *   departure.c     source: the record that the data directories are leaving
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
@@ -20,7 +20,7 @@
  *   lazy.c          target: lazy (post-copy) memory restore
  *   cpu.c           CPU features that the application may use
  *   checkpoint.c    checkpoints: place, share, seal, load
- *   freeze.c        pause and unpause with the cgroup freezer
+ *   cgroup_freezer.c        pause and unpause with the cgroup freezer
  *   criu_worker.c   worker that drives CRIU in the application's namespaces
  *
  * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"resuming"},
@@ -103,7 +103,7 @@ struct migration {
 	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
 	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
-	char permit[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
+	char resume_token[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
 };
 
 extern struct migration migration;
@@ -194,7 +194,7 @@ void migrate_rt_priority(bool on);
  * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_check().
  * `without_init` means that the target node starts its own ssi-init.
  */
-json_t *migrate_refusals(bool without_init, json_t *parted, bool checkpoint);
+json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
  * features received with a migration (borrowed; NULL if unknown).
@@ -266,7 +266,7 @@ void migrate_parent_begin_dump(const pid_t *pids);
  */
 bool migrate_parent_stale(const pid_t *pids);
 
-/* ---- dump.c, frozen.c, thaw.c, criu_timeout.c: source ---- */
+/* ---- dump.c, dump_state.c, thaw.c, criu_timeout.c: source ---- */
 
 /* Leaves SOURCE_READY and stops CRIU, which has not touched the application. */
 void migrate_unready(void);

@@ -19,6 +19,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
@@ -54,7 +55,7 @@ static int load_app(void)
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	json_decref(migration.app);
 	migration.app = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
-	migration.frozen_at_ms = json_integer_value(json_object_get(migration.app, "frozen_at_ms"));
+	migration.frozen_at_ms = field_int(migration.app, "frozen_at_ms");
 	return json_array_size(json_object_get(migration.app, "pipes")) == 3 ? 0 : -EPROTO;
 }
 
@@ -282,15 +283,15 @@ static void restore_died(const char *error)
 }
 
 /* Consumes the resume token, because a killed CRIU may already have resumed some of the processes. */
-static void take_permit(void)
+static void take_resume_token(void)
 {
-	if (migration.permit[0])
-		unlink(migration.permit);
+	if (migration.resume_token[0])
+		unlink(migration.resume_token);
 }
 
 static void on_restore_message(json_t *message)
 {
-	const char *error = json_string_value(json_object_get(message, "error"));
+	const char *error = field_string(message, "error");
 
 	if (json_object_get(message, "prepared")) {
 		loop_timer(&criu_late, CRIU_START_MS);
@@ -305,12 +306,11 @@ static void on_restore_message(json_t *message)
 		migrate_takeover_resuming();
 	} else if (json_object_get(message, "running")) {
 		on_resumed();
-	} else if (error &&
-		   (migration.phase == TARGET_RESTORED || json_is_true(json_object_get(message, "still")))) {
+	} else if (error && (migration.phase == TARGET_RESTORED || field_true(message, "still"))) {
 		restore_died(error);
 		/* the failure came after the command to resume */
 	} else if (error && migration.phase == TARGET_RESUMES) {
-		take_permit();
+		take_resume_token();
 		migrate_answer_error("see the CRIU log in the error message", error);
 		app_ended(early_exit_status < 0 ? SIGKILL : early_exit_status);
 	} else if (error) {
@@ -329,7 +329,7 @@ static void on_exit_during_resume(void)
 		on_resumed();
 		break;
 	case COPY_MAY_HAVE_RUN:
-		take_permit();
+		take_resume_token();
 		migrate_answer_error("try again", "CRIU was killed");
 		app_ended(SIGKILL);
 	}
@@ -373,7 +373,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 		json_object_del(order, "executed");
 	early_exit_status = -1;
 	migrate_perf_open();
-	migration.holder.said = on_restore_message;
+	migration.holder.on_message = on_restore_message;
 	migration.holder.ended = on_restore_exit;
 	relay_freeze(true);
 	open_sockets_prepare();
@@ -397,7 +397,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 
 void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *dir = json_string_value(json_object_get(args, "dir"));
+	const char *dir = field_string(args, "dir");
 	int err = 0;
 
 	(void)fd;
@@ -408,7 +408,7 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 				     "no images were received in this directory");
 		return;
 	}
-	migration.terms.reconnect = json_is_true(json_object_get(args, "connect"));
+	migration.terms.reconnect = field_true(args, "connect");
 	if (migration.phase == TARGET_STARTED)
 		begin_restore();
 	else if (migration.holder.busy)
@@ -447,7 +447,7 @@ static void import_log(void)
 
 void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 {
-	const char *node = json_string_value(json_object_get(args, "node"));
+	const char *node = field_string(args, "node");
 	struct ckpt_outside o = migrate_outside();
 	int err;
 
@@ -475,9 +475,9 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 	relay_freeze(false);
 	ckpt_restore_connect(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
-	snprintf(migration.permit, sizeof(migration.permit), "%s",
-		 json_string_value(json_object_get(args, "permit")) ?: "");
-	err = worker_send(&migration.holder, json_pack("{ss ss}", "do", "go", "permit", migration.permit));
+	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", field_text(args, "permit"));
+	err = worker_send(&migration.holder,
+			  json_pack("{ss ss}", "do", "go", "permit", migration.resume_token));
 	import_log();			/* new output comes after the imported log, because only we read it */
 	if (err < 0 && err != -EPIPE) { /* -EPIPE: the worker has exited; its last message is read next */
 		migrate_answer_error("try again", strerror(-err));

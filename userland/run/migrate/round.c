@@ -13,6 +13,7 @@
 #include "ckpt/memory/lazy.h"
 #include "ckpt/memory/memory.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
 
@@ -100,12 +101,12 @@ static void retry_round(const char *text)
 
 static void on_round_message(json_t *message)
 {
-	const char *error = json_string_value(json_object_get(message, "error"));
+	const char *error = field_string(message, "error");
 
 	worker_stop(&migration.holder);
 	if (migration.phase == SOURCE_ABORTED)
 		fail_round("", "the operation was aborted");
-	else if (json_is_true(json_object_get(message, "momentary")))
+	else if (field_true(message, "momentary"))
 		retry_round(error);
 	else if (error)
 		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
@@ -126,7 +127,7 @@ static void on_round_exit(void)
 static int start_round(json_t *args)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
-	bool memory = json_is_true(json_object_get(args, "memory")), builds = false;
+	bool memory = field_true(args, "memory"), builds = false;
 	char path[PATH_MAX], parent[16];
 	json_int_t limit_ms;
 	json_t *order;
@@ -149,10 +150,10 @@ static int start_round(json_t *args)
 		ckpt_round_parent(parent, sizeof(parent), migration.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
 	}
-	migration.holder.said = on_round_message;
+	migration.holder.on_message = on_round_message;
 	migration.holder.ended = on_round_exit;
 	migrate_set_phase(SOURCE_ROUND);
-	limit_ms = json_integer_value(json_object_get(args, "limit_ms"));
+	limit_ms = field_int(args, "limit_ms");
 	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
 	return worker_inside(&migration.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);
 }
@@ -166,7 +167,7 @@ void migrate_round(struct supervisor_request rq, json_t *args, int fd)
 			close(fd);
 		return;
 	}
-	if (fd < 0 && !json_is_true(json_object_get(args, "keep"))) {
+	if (fd < 0 && !field_true(args, "keep")) {
 		migrate_answer_error(NULL, "the request has no stream fd");
 		return;
 	}

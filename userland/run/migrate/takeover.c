@@ -13,7 +13,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate_int.h"
 
 static int criu_socket = -1;

@@ -14,9 +14,10 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -121,7 +122,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	if (!migrate_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
 		return;
 	migration.terms.keep_images = (migration.terms.keep_images || migrate_images_complete()) &&
-				      json_is_true(json_object_get(args, "keep"));
+				      field_true(args, "keep");
 	pids = migrate_pids();
 	o = migrate_outside();
 	held = ckpt_traced(pids);

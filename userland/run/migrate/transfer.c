@@ -9,6 +9,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/memory/lazy.h"
 #include "ckpt/processes.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -48,7 +49,7 @@ int migrate_report(struct jsonline *to, int err, uint64_t bytes, const char *err
 
 static int send_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *dir = json_string_value(json_object_get(order, "dir"));
+	const char *dir = field_string(order, "dir");
 	char error[CKPT_ERROR_MAX] = "";
 
 	progress_to = to;
@@ -58,14 +59,14 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 
 static int recv_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *dir = json_string_value(json_object_get(order, "dir"));
+	const char *dir = field_string(order, "dir");
 	char error[CKPT_ERROR_MAX] = "";
 	uint64_t bytes = 0;
 	int err;
 
 	progress_to = to;
 	err = ckpt_recv(fd, dir, progress, (void *)"recv", &bytes, error);
-	if (err == 0 && json_is_true(json_object_get(order, "more")))
+	if (err == 0 && field_true(order, "more"))
 		ckpt_lazy_round_received(dir);
 	return migrate_report(to, err, bytes, error);
 }
@@ -75,7 +76,7 @@ static migrate_done_fn *mover_done;
 static void on_transfer_message(json_t *message)
 {
 	json_t *event = json_object_get(message, "event");
-	const char *error = json_string_value(json_object_get(message, "error"));
+	const char *error = field_string(message, "error");
 
 	if (event) {
 		supervisor_event(json_incref(event));
@@ -106,7 +107,7 @@ void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t
 	int err;
 
 	mover_done = done;
-	migration.mover.said = on_transfer_message;
+	migration.mover.on_message = on_transfer_message;
 	migration.mover.ended = on_transfer_exit;
 	err = worker_fork(&migration.mover, fn, order, fd);
 	if (err < 0)
@@ -139,7 +140,7 @@ static bool await_command(struct jsonline *from, const char *what)
 
 	if (jsonline_recv(from, &line) <= 0)
 		return false;
-	word = json_string_value(json_object_get(line, "do"));
+	word = field_string(line, "do");
 	is = word && strcmp(word, what) == 0;
 	json_decref(line);
 	return is;
@@ -156,7 +157,7 @@ static bool await_next_stage(void *arg, enum ckpt_pause before)
 
 static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *dir = json_string_value(json_object_get(order, "dir"));
+	const char *dir = field_string(order, "dir");
 	char error[CKPT_ERROR_MAX] = "";
 	int err;
 
@@ -190,7 +191,7 @@ void migrate_send_early(int fd)
 	json_decref(migration.sent);
 	migration.sent = NULL;
 	mover_done = NULL;
-	migration.mover.said = on_early_message;
+	migration.mover.on_message = on_early_message;
 	migration.mover.ended = on_early_exit;
 	if (worker_fork(&migration.mover, early_send_worker, json_pack("{ss}", "dir", migration.dir), fd) < 0)
 		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
@@ -223,7 +224,7 @@ static struct {
 
 static void unpacked(json_t *message)
 {
-	const char *error = json_string_value(json_object_get(message, "error"));
+	const char *error = field_string(message, "error");
 
 	worker_stop(&migration.holder);
 	if (error) {
@@ -247,7 +248,7 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	unpack.answer = json_copy(answer);
 	unpack.upto = upto;
 	migration.dirs = DIRS_STAGED;
-	migration.holder.said = unpacked;
+	migration.holder.on_message = unpacked;
 	migration.holder.ended = unpack_lost;
 	err = app_prepare();
 	if (err == 0)
@@ -305,7 +306,7 @@ static void start_criu_ahead(json_t *args)
 
 void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 {
-	bool more = json_is_true(json_object_get(args, "more"));
+	bool more = field_true(args, "more");
 	char path[PATH_MAX];
 	int err;
 
@@ -326,7 +327,7 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	json_decref(migration.program);
 	migration.program = json_incref(json_object_get(args, "program"));
 	if (err == 0 && migrate_criu(args) && !more)
-		migrate_lazy_start((uint64_t)json_integer_value(json_object_get(args, "memory")));
+		migrate_lazy_start((uint64_t)field_int(args, "memory"));
 	migrate_rt_priority(!more);
 	if (err < 0) {
 		close(fd);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 void relay_leave(void)
 {
@@ -222,9 +223,9 @@ static int import_output(int i, const char *data, size_t len, uint64_t at, size_
 
 static int import_chan(const char *dir, int i, json_t *state, bool home)
 {
-	uint64_t at = (uint64_t)json_integer_value(json_object_get(state, "at"));
-	size_t pipe = (size_t)json_integer_value(json_object_get(state, "pipe"));
-	bool closed = json_is_true(json_object_get(state, "closed"));
+	uint64_t at = (uint64_t)field_int(state, "at");
+	size_t pipe = (size_t)field_int(state, "pipe");
+	bool closed = field_true(state, "closed");
 	struct chan *c = &io.chans[i];
 	_free_ char *data = NULL;
 	size_t len;
@@ -241,7 +242,7 @@ static int import_chan(const char *dir, int i, json_t *state, bool home)
 			     : import_output(i, data, len, at, pipe, home);
 	if (i == 0) { /* even if stdin is closed, the data already received stays readable */
 		c->closed |= closed;
-		c->eof |= (!home || closed) && json_is_true(json_object_get(state, "end"));
+		c->eof |= (!home || closed) && field_true(state, "end");
 	}
 	return err;
 }
@@ -271,11 +272,11 @@ int relay_import(const char *dir, json_t *state)
 			err = r;
 		io.gap |= r < 0 && i > 0;
 	}
-	io.gap |= json_is_true(json_object_get(state, "gap"));
-	io.logged = !home && json_is_true(json_object_get(state, "logged"));
+	io.gap |= field_true(state, "gap");
+	io.logged = !home && field_true(state, "logged");
 	relay_notes_import(json_object_get(state, "notes"));
 	if (!home) {
-		io.signals.arrived = (uint64_t)json_integer_value(json_object_get(state, "signals"));
+		io.signals.arrived = (uint64_t)field_int(state, "signals");
 		return err;
 	}
 	relay_stream_close(false);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/away_apps.h"
@@ -30,8 +31,8 @@ static void set(char *to, size_t size, const char *name)
 /* This node's own knowledge takes precedence. */
 static void learn_peer(json_t *entry, const struct loopback_end *at)
 {
-	const char *home = json_string_value(json_object_get(entry, "home"));
-	const char *node = json_string_value(json_object_get(entry, "node"));
+	const char *home = field_string(entry, "home");
+	const char *node = field_string(entry, "node");
 	struct place *p = home && node && strcmp(node, requests_node) && !place_find(home, at)
 				  ? place_get(home, at)
 				  : NULL;
@@ -107,15 +108,13 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 		json_object_set_new(entry, "home", json_string(away_app_home_of(app)));
 		json_object_set_new(entry, "node", json_string(requests_node));
 	}
-	p = split_list_end(entry, &at) < 0
-		    ? NULL
-		    : place_get(json_string_value(json_object_get(entry, "home")) ?: "", &at);
+	p = split_list_end(entry, &at) < 0 ? NULL : place_get(field_text(entry, "home"), &at);
 	if (!p)
 		return;
 	set(p->is.app, sizeof(p->is.app), app);
 	p->is.place = op == STREAMS_PART ? END_FROZEN : END_COMES;
 	if (op == STREAMS_MEET)
-		set(p->is.node, sizeof(p->is.node), json_string_value(json_object_get(entry, "node")));
+		set(p->is.node, sizeof(p->is.node), field_string(entry, "node"));
 	place_settle(p);
 }
 

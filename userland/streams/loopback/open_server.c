@@ -11,7 +11,7 @@
  * If only one end is on this node, return the other one and set *out to the direction that leads to it. A
  * migrated connection does not show which end is the server, so the remote one is assumed to be.
  */
-static const struct end *remote_end(const struct parted *c, struct loopback_pair *out)
+static const struct end *remote_end(const struct split_conn *c, struct loopback_pair *out)
 {
 	bool forth = c->to.place == END_ELSEWHERE;
 	const struct end *own = forth ? &c->from : &c->to, *other = forth ? &c->to : &c->from;
@@ -20,7 +20,7 @@ static const struct end *remote_end(const struct parted *c, struct loopback_pair
 	return own->place == END_HERE && other->place == END_ELSEWHERE ? other : NULL;
 }
 
-void open_server_note(struct parted *c)
+void open_server_note(struct split_conn *c)
 {
 	struct loopback_pair out;
 
@@ -43,7 +43,7 @@ struct search {
 	bool used;	  /* some client may still be connected to a remote server on the port */
 };
 
-static void examine(struct parted *c, void *arg)
+static void examine(struct split_conn *c, void *arg)
 {
 	struct search *s = arg;
 	struct loopback_pair out;

@@ -10,7 +10,7 @@
 #include "userland/streams/loopback/split.h"
 
 /* Call after an end of the connection has changed its place. */
-void open_server_note(struct parted *c);
+void open_server_note(struct split_conn *c);
 /* Return the node of the server to which the sender of this SYN is already connected, or NULL. */
 const char *open_server_node(const struct loopback_pair *syn);
 

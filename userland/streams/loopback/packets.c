@@ -94,7 +94,7 @@ static bool is_syn(const struct packet *p)
  * Learn the sender's node from a packet's origin, whichever node forwarded it. A sender that was presumed
  * gone had migrated before its last known node failed, and must receive the reply, even if that is a reset.
  */
-static void learn_sender(struct parted *c, struct end *sender, const char *node)
+static void learn_sender(struct split_conn *c, struct end *sender, const char *node)
 {
 	c->silent = 0;
 	if ((sender->place != END_ELSEWHERE && sender->place != END_GONE) ||
@@ -109,7 +109,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 {
 	struct end *sender, *receiver;
 	enum packet_way way;
-	struct parted *c;
+	struct split_conn *c;
 	struct packet p;
 
 	if (packet_read(f->data, f->len, &p) < 0)
@@ -276,7 +276,7 @@ int64_t packets_turn(int64_t now_ms)
 	return outlives_ms;
 }
 
-void packets_changed(struct parted *c)
+void packets_changed(struct split_conn *c)
 {
 	open_server_note(c);
 	split_release(c, route);
@@ -291,7 +291,7 @@ static void refuse_call(const struct packet_frame *f, bool by_lo)
 		refuse(&p, NULL);
 }
 
-void packets_refuse(struct parted *c)
+void packets_refuse(struct split_conn *c)
 {
 	split_release(c, refuse_call);
 	c->from = c->to = (struct end){0};

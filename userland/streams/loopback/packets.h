@@ -17,7 +17,7 @@
  */
 int64_t packets_turn(int64_t now_ms);
 /* Reset and free a new connection for which there is no listener. */
-void packets_refuse(struct parted *c);
+void packets_refuse(struct split_conn *c);
 /* Handle a packet from the ssi-streams of another node. */
 void packets_received(const char *node, const struct packet_frame *f);
 /* Are any connections or UDP sockets being tracked across nodes? */
@@ -30,6 +30,6 @@ void packets_send(const struct packet *p, const char *node);
  * Call this after the ends of a connection have changed. It releases the queued packets and may free the
  * connection.
  */
-void packets_changed(struct parted *c);
+void packets_changed(struct split_conn *c);
 
 #endif

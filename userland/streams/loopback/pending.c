@@ -15,6 +15,7 @@
 #include "userland/lib/loaders/loopback_accept.h"
 #include "userland/lib/proto/queued_text.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/local_socket.h"
@@ -58,9 +59,9 @@ static uint32_t length_of(const struct queued *q)
 }
 
 /* Return NULL if the connection has been forgotten, or replaced by a new one with the same ports. */
-static struct parted *connection_of(const struct pending *p, struct end **server, struct end **client)
+static struct split_conn *connection_of(const struct pending *p, struct end **server, struct end **client)
 {
-	struct parted *c = split_find(&p->own, server, client);
+	struct split_conn *c = split_find(&p->own, server, client);
 
 	return c && c->pending == p ? c : NULL;
 }
@@ -71,7 +72,7 @@ static struct parted *connection_of(const struct pending *p, struct end **server
  * This function takes ownership of `data`. If the replay of an earlier record is incomplete, that record has
  * more data than the socket, and is kept.
  */
-static int store(struct parted *c, const struct loopback_pair *own, const struct queued *q, uint8_t *data)
+static int store(struct split_conn *c, const struct loopback_pair *own, const struct queued *q, uint8_t *data)
 {
 	struct pending *old = c->pending, *p = calloc(1, sizeof(*p));
 	bool longer = old && old->state != PENDING_DONE && length_of(&old->q) > length_of(q);
@@ -93,9 +94,9 @@ static int store(struct parted *c, const struct loopback_pair *own, const struct
 	return 0;
 }
 
-int pending_load(struct parted *c, const struct loopback_pair *own, json_t *entry)
+int pending_load(struct split_conn *c, const struct loopback_pair *own, json_t *entry)
 {
-	const char *text = json_string_value(json_object_get(entry, "record"));
+	const char *text = field_string(entry, "record");
 	struct queued q;
 	uint8_t *data = text ? queued_from_text(text, &q) : NULL;
 	int err = data ? store(c, own, &q, data) : -EINVAL;
@@ -123,7 +124,7 @@ static void store_handshake(void *err, const struct half_open *h)
 					  .to = end_of(&h->raddr, h->family, h->rport)};
 	const struct queued q = {.kind = QUEUED_HALF_OPEN, .agreed = h->agreed, .clock = h->clock};
 	struct end *server, *client;
-	struct parted *c = split_find(&own, &server, &client);
+	struct split_conn *c = split_find(&own, &server, &client);
 
 	if (c && server->place == END_FROZEN && !*(int *)err)
 		*(int *)err = store(c, &own, &q, NULL);
@@ -140,7 +141,7 @@ static int store_handshakes(json_t *list)
 
 	json_array_foreach(list, i, entry)
 	{
-		any |= strcmp(json_string_value(json_object_get(entry, "pending")) ?: "", "handshake") == 0 &&
+		any |= strcmp(field_text(entry, "pending"), "handshake") == 0 &&
 		       !json_object_get(entry, "record");
 	}
 	if (!any)
@@ -155,7 +156,7 @@ static int save_entry(json_t *entry)
 	struct end *server, *client;
 	_free_ char *text = NULL;
 	struct loopback_pair own;
-	struct parted *c = split_list_pair(entry, &own) == 0 ? split_find(&own, &server, &client) : NULL;
+	struct split_conn *c = split_list_pair(entry, &own) == 0 ? split_find(&own, &server, &client) : NULL;
 	const struct pending *p = c ? c->pending : NULL;
 
 	if (!p || p->state == PENDING_DONE || memcmp(&p->own, &own, sizeof(own)))
@@ -320,7 +321,7 @@ static void note_server_packet(struct pending *p, const struct packet *from)
 	p->due_ms = p->wait_ms = 0;
 }
 
-bool pending_passes(struct parted *c, const struct packet *from)
+bool pending_passes(struct split_conn *c, const struct packet *from)
 {
 	struct pending *p = c->pending;
 	struct end *server, *client;
@@ -356,7 +357,7 @@ static bool is_hopeless(const struct pending *p, int64_t now_ms)
 static bool tend(struct pending *p, int64_t now_ms)
 {
 	struct end *server, *client;
-	struct parted *c = connection_of(p, &server, &client);
+	struct split_conn *c = connection_of(p, &server, &client);
 
 	if (!c)
 		return false;

@@ -16,7 +16,7 @@
  * Store the record of a list entry (split_list.h), if it has one. `own` is the direction from the server.
  * Return 0 or -errno.
  */
-int pending_load(struct parted *c, const struct loopback_pair *own, json_t *entry);
+int pending_load(struct split_conn *c, const struct loopback_pair *own, json_t *entry);
 /*
  * On the source node, record the handshakes in progress among the frozen ends in the list, and put every
  * record of these ends into its entry. Return 0 or -errno.
@@ -33,7 +33,7 @@ void pending_list_absent(const char *app, json_t *list);
  */
 void pending_resume(const char *app);
 /* Inspect a packet of a connection that has `pending` set. Return false if the packet must be dropped. */
-bool pending_passes(struct parted *c, const struct packet *p);
+bool pending_passes(struct split_conn *c, const struct packet *p);
 /* Retransmit, and free the records that are no longer needed. Return the time of the next call. */
 int64_t pending_turn(int64_t now_ms);
 

@@ -15,7 +15,7 @@ static struct loopback_pair reverse_pair(const struct loopback_pair *p)
  * p is the direction from `sender` to `receiver`. Failing to enable the tunnel is harmless, because
  * ssi-streams keeps relaying; failing to disable it is an error.
  */
-static int update_route(const struct parted *c, const struct end *sender, const struct end *receiver,
+static int update_route(const struct split_conn *c, const struct end *sender, const struct end *receiver,
 			const struct loopback_pair *p)
 {
 	struct tunnel_way way = {0};
@@ -27,14 +27,14 @@ static int update_route(const struct parted *c, const struct end *sender, const 
 	return way.interface ? 0 : err;
 }
 
-int redirect_settle(const struct parted *c)
+int redirect_settle(const struct split_conn *c)
 {
 	const struct loopback_pair other = reverse_pair(&c->pair);
 
 	return update_route(c, &c->from, &c->to, &c->pair) ?: update_route(c, &c->to, &c->from, &other);
 }
 
-static void update_if_on_node(struct parted *c, void *node)
+static void update_if_on_node(struct split_conn *c, void *node)
 {
 	if (strcmp(c->from.node, node) == 0 || strcmp(c->to.node, node) == 0)
 		redirect_settle(c);
@@ -46,7 +46,7 @@ void redirect_way_changed(const char *node)
 }
 
 /* At most one of the two directions uses the tunnel from this node at a time. */
-struct carried redirect_count(const struct parted *c)
+struct carried redirect_count(const struct split_conn *c)
 {
 	const struct loopback_pair other = reverse_pair(&c->pair);
 	struct loopback_way forth = {0}, to = {0};
@@ -59,7 +59,7 @@ struct carried redirect_count(const struct parted *c)
 				.to = forth.received + to.sent};
 }
 
-void redirect_end(struct parted *c)
+void redirect_end(struct split_conn *c)
 {
 	const struct carried is = redirect_count(c);
 
@@ -67,7 +67,7 @@ void redirect_end(struct parted *c)
 	c->to.sent += is.to;
 }
 
-bool redirect_heard(struct parted *c)
+bool redirect_heard(struct split_conn *c)
 {
 	uint32_t came = redirect_count(c).came, before = c->came;
 

@@ -15,19 +15,19 @@
  * Update a connection's tunnel routes after its ends have changed and its entries are in the BPF map.
  * Return 0 or -errno.
  */
-int redirect_settle(const struct parted *c);
+int redirect_settle(const struct split_conn *c);
 /* The same for all connections that have an end on `node`. */
 void redirect_way_changed(const char *node);
 /* Has the tunnel delivered packets for this connection since the last call? */
-bool redirect_heard(struct parted *c);
+bool redirect_heard(struct split_conn *c);
 
 struct carried {
 	bool is;	   /* the tunnel is currently in use */
 	uint32_t came;	   /* packets received through the tunnel */
 	uint64_t from, to; /* bytes that each end has sent through the tunnel */
 };
-struct carried redirect_count(const struct parted *c);
+struct carried redirect_count(const struct split_conn *c);
 /* Save the tunnel's byte counters before the connection is removed from the BPF map. */
-void redirect_end(struct parted *c);
+void redirect_end(struct split_conn *c);
 
 #endif

@@ -11,11 +11,11 @@
 
 #define BUCKETS 16384
 
-static struct parted *buckets[BUCKETS];
+static struct split_conn *buckets[BUCKETS];
 static size_t count, taken;
 
 /* The hash is symmetric, so both directions use the same bucket. */
-static struct parted **bucket_of(const struct loopback_pair *p)
+static struct split_conn **bucket_of(const struct loopback_pair *p)
 {
 	const unsigned int from = p->from.port, to = p->to.port;
 
@@ -27,9 +27,9 @@ static bool same(const struct loopback_end *a, const struct loopback_end *b)
 	return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-struct parted *split_find(const struct loopback_pair *p, struct end **sender, struct end **receiver)
+struct split_conn *split_find(const struct loopback_pair *p, struct end **sender, struct end **receiver)
 {
-	for (struct parted *c = *bucket_of(p); c; c = c->next) {
+	for (struct split_conn *c = *bucket_of(p); c; c = c->next) {
 		bool forth = same(&c->pair.from, &p->from) && same(&c->pair.to, &p->to);
 
 		if (!forth && !(same(&c->pair.from, &p->to) && same(&c->pair.to, &p->from)))
@@ -41,9 +41,9 @@ struct parted *split_find(const struct loopback_pair *p, struct end **sender, st
 	return NULL;
 }
 
-struct parted *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver)
+struct split_conn *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver)
 {
-	struct parted *c = split_find(p, sender, receiver), **bucket = bucket_of(p);
+	struct split_conn *c = split_find(p, sender, receiver), **bucket = bucket_of(p);
 
 	if (c || count >= LOOPBACK_PAIRS || !(c = calloc(1, sizeof(*c))))
 		return c;
@@ -58,9 +58,9 @@ struct parted *split_get(const struct loopback_pair *p, struct end **sender, str
 	return c;
 }
 
-struct parted *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver)
+struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver)
 {
-	struct parted *c = split_get(p, sender, receiver);
+	struct split_conn *c = split_get(p, sender, receiver);
 
 	if (!c)
 		return NULL;
@@ -85,21 +85,21 @@ size_t split_count(void)
 	return count;
 }
 
-static void each_between(size_t from, size_t to, void (*fn)(struct parted *c, void *arg), void *arg)
+static void each_between(size_t from, size_t to, void (*fn)(struct split_conn *c, void *arg), void *arg)
 {
 	for (size_t i = from; i < to; i++)
-		for (struct parted *c = buckets[i], *next; c; c = next) {
+		for (struct split_conn *c = buckets[i], *next; c; c = next) {
 			next = c->next;
 			fn(c, arg);
 		}
 }
 
-void split_each(void (*fn)(struct parted *c, void *arg), void *arg)
+void split_each(void (*fn)(struct split_conn *c, void *arg), void *arg)
 {
 	each_between(0, BUCKETS, fn, arg);
 }
 
-void split_share(void (*fn)(struct parted *c, void *arg), void *arg)
+void split_share(void (*fn)(struct split_conn *c, void *arg), void *arg)
 {
 	static size_t next;
 	size_t from = next;
@@ -115,19 +115,19 @@ size_t split_taken(void)
 
 /* ---- queued packets ---- */
 
-void split_keep(struct parted *c, const struct packet_frame *f, bool by_lo)
+void split_keep(struct split_conn *c, const struct packet_frame *f, bool by_lo)
 {
 	packet_queue_keep(&c->waits, f, by_lo);
 }
 
-void split_release(struct parted *c, void (*fn)(const struct packet_frame *f, bool by_lo))
+void split_release(struct split_conn *c, void (*fn)(const struct packet_frame *f, bool by_lo))
 {
 	packet_queue_release(&c->waits, fn);
 }
 
 /* ---- redirection from lo ---- */
 
-static int set_redirected(struct parted *c, bool on)
+static int set_redirected(struct split_conn *c, bool on)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
 
@@ -136,9 +136,9 @@ static int set_redirected(struct parted *c, bool on)
 	return loopback_take(&c->pair, on) ?: loopback_take(&back, on);
 }
 
-void split_forget(struct parted *c)
+void split_forget(struct split_conn *c)
 {
-	struct parted **p = bucket_of(&c->pair);
+	struct split_conn **p = bucket_of(&c->pair);
 
 	while (*p != c)
 		p = &(*p)->next;
@@ -155,7 +155,7 @@ static bool is_away(const struct end *e)
 	return e->place == END_ELSEWHERE || e->place == END_GONE;
 }
 
-int split_settle(struct parted *c)
+int split_settle(struct split_conn *c)
 {
 	const struct end *a = &c->from, *b = &c->to;
 	bool away = is_away(a) && is_away(b);

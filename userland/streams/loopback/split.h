@@ -22,8 +22,8 @@ struct end {
 
 struct pending;
 
-struct parted {
-	struct parted *next; /* next in the hash bucket */
+struct split_conn {
+	struct split_conn *next; /* next in the hash bucket */
 	struct loopback_pair pair;
 	struct end from, to; /* in the same order as `pair` */
 	time_t since;
@@ -44,26 +44,26 @@ struct parted {
  * Find the connection of a packet in either direction, or return NULL. *sender and *receiver are set to its
  * ends, relative to that packet.
  */
-struct parted *split_find(const struct loopback_pair *p, struct end **sender, struct end **receiver);
+struct split_conn *split_find(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /*
  * The same, but create the connection if needed, with both ends ELSEWHERE. Return NULL if out of memory or
  * the table is full.
  */
-struct parted *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver);
+struct split_conn *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /* The same for the SYN of a new connection: discard the state of an older connection with the same ports. */
-struct parted *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver);
+struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /* Call fn for each connection. fn may free it with split_settle(). */
-void split_each(void (*fn)(struct parted *c, void *arg), void *arg);
+void split_each(void (*fn)(struct split_conn *c, void *arg), void *arg);
 /* The same for the next 1/SPLIT_SHARES of the table; successive calls cycle through all of it. */
 #define SPLIT_SHARES 32
-void split_share(void (*fn)(struct parted *c, void *arg), void *arg);
+void split_share(void (*fn)(struct split_conn *c, void *arg), void *arg);
 /*
  * Update the BPF map after the ends have changed. Free the connection if it no longer needs relaying, for
  * example because both ends are local. Return 0 or -errno.
  */
-int split_settle(struct parted *c);
+int split_settle(struct split_conn *c);
 /* Stop redirecting the connection's packets, drop the queued ones, and free it. */
-void split_forget(struct parted *c);
+void split_forget(struct split_conn *c);
 size_t split_count(void);
 /* Return the number of connections with an end on this node. */
 size_t split_taken(void);
@@ -72,8 +72,8 @@ size_t split_taken(void);
  * Queue a copy of a packet until the ends change, or drop it if the queue is full. by_lo means that it was
  * sent on this node.
  */
-void split_keep(struct parted *c, const struct packet_frame *f, bool by_lo);
+void split_keep(struct split_conn *c, const struct packet_frame *f, bool by_lo);
 /* Pass all queued packets to fn, which may queue them again. */
-void split_release(struct parted *c, void (*fn)(const struct packet_frame *f, bool by_lo));
+void split_release(struct split_conn *c, void (*fn)(const struct packet_frame *f, bool by_lo));
 
 #endif

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define TEXT_MAX (80 << 20) /* the data of unaccepted connections takes most of this */
 
@@ -68,18 +69,17 @@ static int read_end(const char *text, struct loopback_end *out)
 
 int split_list_end(json_t *entry, struct loopback_end *out)
 {
-	return read_end(json_string_value(json_object_get(entry, "own")), out);
+	return read_end(field_string(entry, "own"), out);
 }
 
 int split_list_peer(json_t *entry, struct loopback_end *out)
 {
-	return read_end(json_string_value(json_object_get(entry, "peer")), out);
+	return read_end(field_string(entry, "peer"), out);
 }
 
 int split_list_pair(json_t *entry, struct loopback_pair *out)
 {
-	return split_list_end(entry, &out->from)
-		       ?: read_end(json_string_value(json_object_get(entry, "other")), &out->to);
+	return split_list_end(entry, &out->from) ?: read_end(field_string(entry, "other"), &out->to);
 }
 
 json_t *split_list_address(const struct loopback_end *e)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/streams/loopback/datagram_moves.h"
 #include "userland/streams/loopback/listener_moves.h"
 #include "userland/streams/loopback/local_socket.h"
@@ -35,7 +36,7 @@ struct outcome {
  * p is the direction from end e. Check that its socket still exists, because a frozen socket can be closed
  * without sending FIN or RST.
  */
-static bool apply_outcome(const struct parted *c, struct end *e, const struct loopback_pair *p,
+static bool apply_outcome(const struct split_conn *c, struct end *e, const struct loopback_pair *p,
 			  const struct outcome *o)
 {
 	enum end_place was = e->place;
@@ -53,13 +54,13 @@ static bool apply_outcome(const struct parted *c, struct end *e, const struct lo
 }
 
 /* The migrated end's socket is gone, so keep the kernel from reusing its port. */
-static void reserve(struct parted *c, const struct end *e, const struct loopback_pair *p)
+static void reserve(struct split_conn *c, const struct end *e, const struct loopback_pair *p)
 {
 	if (e->place == END_ELSEWHERE && !c->reserved)
 		c->reserved = reserve_ports(p);
 }
 
-static void apply_to_both_ends(struct parted *c, void *arg)
+static void apply_to_both_ends(struct split_conn *c, void *arg)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
 	bool from = apply_outcome(c, &c->from, &c->pair, arg), to = apply_outcome(c, &c->to, &back, arg);
@@ -127,7 +128,7 @@ static int freeze_end(const char *app, const struct loopback_pair *p, json_t *en
 {
 	struct end *own, *other;
 	bool known = split_find(p, &own, &other);
-	struct parted *c = split_get(p, &own, &other);
+	struct split_conn *c = split_get(p, &own, &other);
 
 	if (!c)
 		return -ENOMEM;
@@ -189,11 +190,11 @@ static bool is_in_use(const struct loopback_pair *p, int state)
  */
 static int receive_end(const char *app, const struct loopback_pair *p, json_t *entry, const int sockets[2])
 {
-	const char *node = json_string_value(json_object_get(entry, "node"));
+	const char *node = field_string(entry, "node");
 	struct end *own, *other;
 	bool known = split_find(p, &own, &other), here = node && strcmp(node, requests_node) == 0;
-	struct parted *c = node && *node && strlen(node) < sizeof(own->node) ? split_get(p, &own, &other)
-									     : NULL;
+	struct split_conn *c = node && *node && strlen(node) < sizeof(own->node) ? split_get(p, &own, &other)
+										 : NULL;
 	bool reserved;
 
 	if (!c)

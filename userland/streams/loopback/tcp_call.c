@@ -22,7 +22,7 @@ static bool is_sought(const struct end *e, const struct loopback_end *at, const 
 	return e->place == END_SOUGHT && ntohs(at->port) == a->port && strcmp(e->node, a->home) == 0;
 }
 
-static void apply_port_answer(struct parted *c, void *arg)
+static void apply_port_answer(struct split_conn *c, void *arg)
 {
 	const struct port_answer *a = arg;
 
@@ -61,7 +61,7 @@ bool tcp_call_out(const struct loopback_pair *p)
 {
 	uint32_t home = loopback_caller(p);
 	struct end *caller, *called;
-	struct parted *c = split_find(p, &caller, &called);
+	struct split_conn *c = split_find(p, &caller, &called);
 	const char *near;
 
 	if (c &&
@@ -107,11 +107,11 @@ static bool is_taken(const struct loopback_pair *p, const char *node)
 	return strcmp(caller->node, node) && (end_moves(called->place) || is_open(&back));
 }
 
-struct parted *tcp_call_in(const struct loopback_pair *p, const char *node)
+struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node)
 {
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
 	struct end *caller, *called;
-	struct parted *c = is_taken(p, node) ? NULL : split_anew(p, &caller, &called);
+	struct split_conn *c = is_taken(p, node) ? NULL : split_anew(p, &caller, &called);
 	int state;
 
 	if (!c)

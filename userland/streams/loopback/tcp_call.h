@@ -20,6 +20,6 @@ void tcp_call_found(const struct port_answer *a);
  * Handle a SYN from a client on `node` to a local server. Return NULL if another connection is using the
  * same ports.
  */
-struct parted *tcp_call_in(const struct loopback_pair *p, const char *node);
+struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node);
 
 #endif

@@ -47,7 +47,7 @@ static void probe_other_end(const struct end *own, const struct end *other, cons
 }
 
 /* Vary the sequence number, because a fixed one might fall within the window. */
-void upkeep_probe(const struct parted *c)
+void upkeep_probe(const struct split_conn *c)
 {
 	const struct loopback_pair p = reverse_pair(&c->pair);
 	uint32_t far = (uint32_t)loop_now() * 2654435761U;
@@ -79,7 +79,7 @@ static unsigned int rounds(void)
 }
 
 /* Spread the probes over several scans. */
-static bool is_probe_due(const struct parted *c)
+static bool is_probe_due(const struct split_conn *c)
 {
 	unsigned int port = ntohs(c->pair.from.port) ^ ntohs(c->pair.to.port);
 	size_t every = rounds() * (1 + split_count() / PROBES_PER_SCAN);
@@ -91,12 +91,12 @@ static bool is_probe_due(const struct parted *c)
  * Is this entry stale? The tc program removes it from the BPF map when a new local connection reuses the
  * ports.
  */
-static bool is_stale(const struct parted *c)
+static bool is_stale(const struct split_conn *c)
 {
 	return c->taken && !loopback_takes(&c->pair);
 }
 
-static void check_connection(struct parted *c, void *arg)
+static void check_connection(struct split_conn *c, void *arg)
 {
 	const struct loopback_pair p = reverse_pair(&c->pair);
 
@@ -141,7 +141,7 @@ static bool mark_gone_if_on_node(struct end *e, const char *node)
 	return true;
 }
 
-static void end_both(struct parted *c, void *node)
+static void end_both(struct split_conn *c, void *node)
 {
 	bool from = mark_gone_if_on_node(&c->from, node), to = mark_gone_if_on_node(&c->to, node);
 

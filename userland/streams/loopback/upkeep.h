@@ -16,7 +16,7 @@ int64_t upkeep_turn(int64_t now_ms);
  * Probe the remote end on behalf of the local one. The remote node learns the local end's location, and the
  * local end is reset if the remote one is gone.
  */
-void upkeep_probe(const struct parted *c);
+void upkeep_probe(const struct split_conn *c);
 /* Reset the connections to a node that has failed or left the cluster. */
 void upkeep_node_ended(const char *node);
 

@@ -70,12 +70,12 @@ static bool writes(const struct endpoint *h)
 /* Each direction must be either open, or finished with no control frame pending. */
 static bool flows_are_steady(const struct endpoint *h)
 {
-	bool in_said = flow_in_over(&h->in) && h->in.told == h->in.base + h->in.end_gone &&
-		       h->in.closed == h->in.closed_told;
+	bool in_reported = flow_in_over(&h->in) && h->in.told == h->in.base + h->in.end_gone &&
+			   h->in.closed == h->in.closed_told;
 
 	return (reads(h) || writes(h)) &&
 	       (reads(h) ? h->out.kept.len <= SSI_CARRIER_WINDOW : flow_out_over(&h->out)) &&
-	       (writes(h) ? h->in.waits.len <= SSI_CARRIER_WINDOW : in_said);
+	       (writes(h) ? h->in.waits.len <= SSI_CARRIER_WINDOW : in_reported);
 }
 
 static bool is_steady(const struct endpoint *h)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -63,7 +64,7 @@ static json_t *apps_args(struct netctl *c)
 /* The active instance precedes those that wait. */
 static bool is_active(json_t *app)
 {
-	return strcmp(json_string_value(json_object_get(app, "state")) ?: "", "waiting");
+	return strcmp(field_text(app, "state"), "waiting");
 }
 
 static int run_apps(struct netctl *c)
@@ -104,15 +105,13 @@ static int run_apps(struct netctl *c)
 				"there is no application %s", c->arg[0]);
 	else if (c->arg[0] && !outdated && !c->json && !is_active(json_array_get(result, 0)))
 		r = print_error(EXIT_FAILED, "see `netctl status`", "%s is not running; it is waiting on %s",
-				c->arg[0],
-				json_string_value(json_object_get(json_array_get(result, 0), "node")));
+				c->arg[0], field_string(json_array_get(result, 0), "node"));
 	else if (app)
 		r = print_error(EXIT_FAILED,
 				"check with `netctl nodes` that the node is up; older releases do not "
 				"support this query",
-				"node %s did not report which files %s uses",
-				json_string_value(json_object_get(app, "node")),
-				json_string_value(json_object_get(app, "app")));
+				"node %s did not report which files %s uses", field_string(app, "node"),
+				field_string(app, "app"));
 	else
 		netctl_show(c, result, columns, N_COLUMNS(columns),
 			    outdated ? "no application uses outdated files"

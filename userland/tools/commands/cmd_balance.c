@@ -3,18 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
-static double number_of(json_t *o, const char *field)
-{
-	return json_number_value(json_object_get(o, field));
-}
 
 /* ---- load ---- */
 
@@ -39,8 +30,8 @@ static char *pressure(json_t *o)
 	char *text;
 
 	if (!json_object_get(o, "cpu_pressure") ||
-	    asprintf(&text, "%.0f/%.0f/%.0f", number_of(o, "cpu_pressure"), number_of(o, "memory_pressure"),
-		     number_of(o, "io_pressure")) < 0)
+	    asprintf(&text, "%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"),
+		     field_number(o, "memory_pressure"), field_number(o, "io_pressure")) < 0)
 		return NULL;
 	return text;
 }
@@ -48,7 +39,7 @@ static char *pressure(json_t *o)
 /* Returns NULL for zero, so that the column is hidden while no job runs. */
 static char *reserved(json_t *o, const char *field, unsigned int flags)
 {
-	return number_of(o, field) > 0 ? table_text(json_object_get(o, field), flags) : NULL;
+	return field_number(o, field) > 0 ? table_text(json_object_get(o, field), flags) : NULL;
 }
 
 static char *reserved_cpus(json_t *o)
@@ -81,13 +72,14 @@ static void print_nodes(json_t *nodes)
 	table_print(stdout, nodes, columns, N_COLUMNS(columns));
 	json_array_foreach(nodes, i, o)
 	{
-		if (*text_of(o, "error"))
-			printf("the load of %s is unknown: %s\n", text_of(o, "node"), text_of(o, "error"));
-		if (*text_of(o, "probe_error"))
-			printf("on %s, %s\n", text_of(o, "node"), text_of(o, "probe_error"));
+		if (*field_text(o, "error"))
+			printf("the load of %s is unknown: %s\n", field_text(o, "node"),
+			       field_text(o, "error"));
+		if (*field_text(o, "probe_error"))
+			printf("on %s, %s\n", field_text(o, "node"), field_text(o, "probe_error"));
 		if ((advice = json_object_get(o, "advice")))
 			printf("the balancer recommends migrating %s to %s; see `netctl balance --dry-run`\n",
-			       text_of(advice, "app"), text_of(advice, "to"));
+			       field_text(advice, "app"), field_text(advice, "to"));
 	}
 }
 
@@ -125,12 +117,12 @@ const struct netctl_command cmd_load = {
 
 static void print_move(json_t *m, bool dry_run)
 {
-	printf("%s %s from %s to %s: %s", text_of(m, "app"), dry_run ? "would migrate" : "migrated",
-	       text_of(m, "from"), text_of(m, "to"), text_of(m, "reason"));
+	printf("%s %s from %s to %s: %s", field_text(m, "app"), dry_run ? "would migrate" : "migrated",
+	       field_text(m, "from"), field_text(m, "to"), field_text(m, "reason"));
 	if (json_object_get(m, "frozen_ms"))
-		printf(" (downtime %.0f ms)", number_of(m, "frozen_ms"));
+		printf(" (downtime %.0f ms)", field_number(m, "frozen_ms"));
 	else if (json_object_get(m, "estimated_ms"))
-		printf(" (estimated downtime %.0f ms)", number_of(m, "estimated_ms"));
+		printf(" (estimated downtime %.0f ms)", field_number(m, "estimated_ms"));
 	printf("\n");
 }
 
@@ -147,12 +139,11 @@ static void print_balance(json_t *o)
 	json_t *a;
 	size_t i;
 
-	json_array_foreach(json_object_get(o, "moves"), i, a)
-		print_move(a, json_is_true(json_object_get(o, "dry_run")));
+	json_array_foreach(json_object_get(o, "moves"), i, a) print_move(a, field_true(o, "dry_run"));
 	json_array_foreach(json_object_get(o, "stays"), i, a)
 	{
-		snprintf(reason, sizeof(reason), "%s", text_of(a, "reason"));
-		printf("%s stays on %s: %s\n", text_of(a, "app"), text_of(a, "node"),
+		snprintf(reason, sizeof(reason), "%s", field_text(a, "reason"));
+		printf("%s stays on %s: %s\n", field_text(a, "app"), field_text(a, "node"),
 		       print_plain(reason, ""));
 	}
 	table_print(stdout, json_object_get(o, "nodes"), columns, N_COLUMNS(columns));
@@ -171,7 +162,7 @@ static int run_balance(struct netctl *c)
 	o = json_array_get(result, 0);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_balance(o);
-	if (json_is_true(json_object_get(o, "failed")))
+	if (field_true(o, "failed"))
 		r = c->json ? EXIT_FAILED
 			    : print_error(EXIT_FAILED, "see the reason above", "a migration failed");
 	json_decref(result);

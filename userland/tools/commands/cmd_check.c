@@ -29,6 +29,7 @@
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/kernel/nl.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/run_parts.h"
 #include "userland/lib/kernel/soft_dirty.h"
@@ -460,7 +461,7 @@ static int run_check(struct netctl *c)
 	check_programs(list, "hooks", "/etc/netssi/takeover.d");
 	check_programs(list, "probes", "/etc/netssi/probe.d");
 	check_netd(list);
-	json_array_foreach(list, i, o) failed |= !strcmp(json_string_value(json_object_get(o, "ok")), "fail");
+	json_array_foreach(list, i, o) failed |= !strcmp(field_string(o, "ok"), "fail");
 	if (!netctl_json(c, list))
 		json_array_foreach(list, i, o) print_check(o);
 	json_decref(list);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
@@ -20,16 +21,6 @@ static json_t *dir_json(const char *dir)
 		return json_string(dir);
 	snprintf(whole, sizeof(whole), "%s/%s", path, dir);
 	return json_string(whole);
-}
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "-";
-}
-
-static long long number_of(json_t *o, const char *field)
-{
-	return json_integer_value(json_object_get(o, field));
 }
 
 static int run_checkpoint(struct netctl *c)
@@ -54,17 +45,17 @@ static int run_checkpoint(struct netctl *c)
 		return r;
 	o = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
-		print_bytes((double)number_of(o, "bytes"), size, sizeof(size));
+		print_bytes((double)field_int(o, "bytes"), size, sizeof(size));
 		if (json_object_get(o, "since"))
-			snprintf(since, sizeof(since), " changed since version %lld", number_of(o, "since"));
+			snprintf(since, sizeof(since), " changed since version %lld", field_int(o, "since"));
 		printf("checkpointed %s to %s/%lld on %s: %s%s, frozen %.0f ms; the application %s",
-		       text_of(o, "app"), text_of(o, "dir"), number_of(o, "version"), text_of(o, "node"),
-		       size, since, json_number_value(json_object_get(o, "frozen_ms")),
-		       json_is_true(json_object_get(o, "running")) ? "is still running" : "was stopped");
+		       field_or_dash(o, "app"), field_or_dash(o, "dir"), field_int(o, "version"),
+		       field_or_dash(o, "node"), size, since, field_number(o, "frozen_ms"),
+		       field_true(o, "running") ? "is still running" : "was stopped");
 		if (keep)
-			printf(", %lld %s kept until %s", number_of(o, "connections"),
-			       number_of(o, "connections") == 1 ? "connection is" : "connections are",
-			       text_of(o, "kept_until"));
+			printf(", %lld %s kept until %s", field_int(o, "connections"),
+			       field_int(o, "connections") == 1 ? "connection is" : "connections are",
+			       field_or_dash(o, "kept_until"));
 		printf("\n");
 		print_notes(o);
 	}
@@ -102,10 +93,10 @@ static int run_restore(struct netctl *c)
 		return r;
 	o = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
-		printf("restored %s on %s from %s, version %lld%s\n", text_of(o, "app"), text_of(o, "node"),
-		       text_of(o, "dir"), number_of(o, "version"),
+		printf("restored %s on %s from %s, version %lld%s\n", field_or_dash(o, "app"),
+		       field_or_dash(o, "node"), field_or_dash(o, "dir"), field_int(o, "version"),
 		       !json_object_get(o, "connections") ? ""
-		       : number_of(o, "connections")
+		       : field_int(o, "connections")
 			       ? ", with its saved connections"
 			       : ", without its connections: they had expired, or one was lost");
 		print_notes(o);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/trim.h"
 #include "userland/lib/util/units.h"
@@ -67,12 +68,12 @@ static int run_token(struct netctl *c)
 		return r;
 	o = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
-		printf("%s\n", json_string_value(json_object_get(o, "token")) ?: "");
+		printf("%s\n", field_text(o, "token"));
 		if (print_is_tty())
 			fprintf(stderr,
 				"Valid until %s. On the new machine, run: netctl join ADDR --token-file "
 				"FILE\n",
-				json_string_value(json_object_get(o, "expires")) ?: "it expires");
+				field_string(o, "expires") ?: "it expires");
 	}
 	json_decref(result);
 	return EXIT_OK;
@@ -263,7 +264,7 @@ static int show_setting(struct netctl *c, const char *key)
 	if (r != EXIT_OK)
 		return r;
 	for (size_t i = json_array_size(result); i--;)
-		if (strcmp(json_string_value(json_object_get(json_array_get(result, i), "key")) ?: "", key))
+		if (strcmp(field_text(json_array_get(result, i), "key"), key))
 			json_array_remove(result, i);
 	one = json_array_get(result, 0);
 	if (!one)

@@ -6,26 +6,22 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/hanging.h"
 #include "userland/tools/netctl.h"
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "-";
-}
-
 static void print_progress(struct netctl *c, json_t *event)
 {
-	const char *what = text_of(event, "what");
-	long long left = json_integer_value(json_object_get(event, "left"));
+	const char *what = field_or_dash(event, "what");
+	long long left = field_int(event, "left");
 
 	if (c->json)
 		return;
 	if (!strcmp(what, "moving"))
-		fprintf(stderr, "  %s to %s ...\n", text_of(event, "app"), text_of(event, "to"));
+		fprintf(stderr, "  %s to %s ...\n", field_or_dash(event, "app"), field_or_dash(event, "to"));
 	else
-		fprintf(stderr, "  %s %s, %lld left\n", text_of(event, "app"),
+		fprintf(stderr, "  %s %s, %lld left\n", field_or_dash(event, "app"),
 			strcmp(what, "moved") ? what : "migrated", left);
 }
 
@@ -37,16 +33,16 @@ static void print_losses(json_t *migration)
 
 	json_array_foreach(json_object_get(migration, "notes"), i, note)
 	{
-		if (json_is_true(json_object_get(note, "lost")))
-			printf("note: %s: %s; %s\n", text_of(migration, "app"), text_of(note, "reason"),
-			       text_of(note, "remedy"));
+		if (field_true(note, "lost"))
+			printf("note: %s: %s; %s\n", field_or_dash(migration, "app"),
+			       field_or_dash(note, "reason"), field_or_dash(note, "remedy"));
 	}
 }
 
 static int print_drained(json_t *o)
 {
 	json_t *stayed = json_object_get(o, "stayed"), *moved = json_object_get(o, "moved"), *a;
-	const char *node = text_of(o, "node");
+	const char *node = field_or_dash(o, "node");
 	size_t i;
 
 	json_array_foreach(moved, i, a) print_losses(a);
@@ -54,9 +50,9 @@ static int print_drained(json_t *o)
 		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));
 	json_array_foreach(json_object_get(o, "fronts"), i, a)
-		printf("%s is now the director of %s\n", text_of(a, "front"), text_of(a, "addr"));
-	json_array_foreach(stayed, i, a)
-		printf("%s stays: %s; %s\n", text_of(a, "app"), text_of(a, "reason"), text_of(a, "remedy"));
+		printf("%s is now the director of %s\n", field_or_dash(a, "front"), field_or_dash(a, "addr"));
+	json_array_foreach(stayed, i, a) printf("%s stays: %s; %s\n", field_or_dash(a, "app"),
+						field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
 	if (json_array_size(stayed))
 		return print_error(EXIT_FAILED, "apply the remedies above, then drain the node again",
 				   "%s accepts no new applications, but %zu could not be migrated", node,
@@ -80,8 +76,8 @@ static int find_node(struct netctl *c, char node[64])
 	int r = netctl_request(c, known ? "status" : "nodes", NULL, NULL, &result);
 	size_t i;
 
-	snprintf(node, 64, "%s", c->arg[0] ?: text_of(json_array_get(result, 0), "node"));
-	json_array_foreach(result, i, o) known |= strcmp(text_of(o, "node"), node) == 0;
+	snprintf(node, 64, "%s", c->arg[0] ?: field_or_dash(json_array_get(result, 0), "node"));
+	json_array_foreach(result, i, o) known |= strcmp(field_or_dash(o, "node"), node) == 0;
 	json_decref(result);
 	return r != EXIT_OK || known ? r
 				     : print_error(EXIT_FAILED, "list the nodes with `netctl nodes`",
@@ -124,14 +120,15 @@ static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
 
 	json_array_foreach(before, i, was)
 	{
-		if (strcmp(text_of(was, "front"), node) ||
+		if (strcmp(field_or_dash(was, "front"), node) ||
 		    (!now && netctl_request(c, "vips", NULL, NULL, &now) != EXIT_OK))
 			continue;
-		json_array_foreach(now, j, is) if (!strcmp(text_of(is, "addr"), text_of(was, "addr")) &&
-						   *text_of(is, "front") &&
-						   strcmp(text_of(is, "front"), node))
-			json_array_append_new(moved, json_pack("{ss ss}", "addr", text_of(is, "addr"),
-							       "front", text_of(is, "front")));
+		json_array_foreach(now, j,
+				   is) if (!strcmp(field_or_dash(is, "addr"), field_or_dash(was, "addr")) &&
+					   *field_or_dash(is, "front") &&
+					   strcmp(field_or_dash(is, "front"), node))
+			json_array_append_new(moved, json_pack("{ss ss}", "addr", field_or_dash(is, "addr"),
+							       "front", field_or_dash(is, "front")));
 	}
 	json_decref(now);
 	return moved;

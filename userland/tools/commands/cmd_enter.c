@@ -12,17 +12,13 @@
 #include "userland/lib/proto/enter.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 #define EXIT_NO_SESSION 125 /* as for ssi-run, so that it differs from the command's usual failures */
 #define MESSAGE_PREFIX	"ssi-run: "
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
 
 /* ---- opening the stream ---- */
 
@@ -35,8 +31,8 @@ static int find_node(struct netctl *c, char *node, size_t size)
 	*node = '\0';
 	json_array_foreach(apps, i, app)
 	{
-		if (!strcmp(text_of(app, "app"), c->arg[0]) && strcmp(text_of(app, "state"), "standby"))
-			snprintf(node, size, "%s", text_of(app, "node"));
+		if (!strcmp(field_text(app, "app"), c->arg[0]) && strcmp(field_text(app, "state"), "standby"))
+			snprintf(node, size, "%s", field_text(app, "node"));
 	}
 	json_decref(apps);
 	if (r == EXIT_OK && !*node)
@@ -76,7 +72,7 @@ static int open_stream(const char *node, int *stream)
 	if (err < 0)
 		r = netctl_no_answer(err);
 	else if (json_object_get(answer, "error"))
-		r = print_error(EXIT_FAILED, text_of(answer, "remedy"), "%s", text_of(answer, "error"));
+		r = print_error(EXIT_FAILED, field_text(answer, "remedy"), "%s", field_text(answer, "error"));
 	else if (*stream < 0)
 		*stream = start_local();
 	json_decref(args);

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/exec/copy.h"
 #include "userland/tools/exec/rolling.h"
@@ -49,11 +50,11 @@ static int select_nodes(struct netctl *c, struct session *s)
 		abort();
 	json_array_foreach(rows, i, row)
 	{
-		const char *name = json_string_value(json_object_get(row, "node"));
+		const char *name = field_string(row, "node");
 
 		if (name && (all || is_listed(list, name)))
 			s->targets[s->n++].node = name;
-		if (name && json_is_true(json_object_get(row, "self")))
+		if (name && field_true(row, "self"))
 			own_node = name;
 	}
 	for (char *rest = list, *name; !all && (name = strsep(&rest, ","));) {

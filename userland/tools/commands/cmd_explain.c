@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -18,9 +19,9 @@ static void print_checks(json_t *checks)
 	{
 		json_t *ok = json_object_get(k, "ok");
 		const char *mark = json_is_true(ok) ? "ok" : json_is_false(ok) ? "fail" : "warn";
-		const char *what = json_string_value(json_object_get(k, "what")) ?: "";
-		const char *text = json_string_value(json_object_get(k, "text")) ?: "";
-		const char *remedy = json_string_value(json_object_get(k, "remedy")) ?: "";
+		const char *what = field_text(k, "what");
+		const char *text = field_text(k, "text");
+		const char *remedy = field_text(k, "remedy");
 		enum print_style style = print_state_style(mark);
 
 		printf("  %s%-5s%s %-12s %s%s%s\n", print_on(style), mark, print_off(style), what, text,
@@ -28,44 +29,37 @@ static void print_checks(json_t *checks)
 	}
 }
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 static void print_verdict(json_t *o)
 {
-	printf("%s: %s (%s)\n", text_of(o, "verdict"), text_of(o, "text"), text_of(o, "reason"));
+	printf("%s: %s (%s)\n", field_text(o, "verdict"), field_text(o, "text"), field_text(o, "reason"));
 }
 
 /* Print the owner of the port, if it has one. */
 static void print_owner(json_t *o)
 {
-	const char *state = text_of(o, "state");
+	const char *state = field_text(o, "state");
 
 	if (!json_object_get(o, "owner"))
 		return;
 	if (!strcmp(state, "leased")) {
 		printf("  ephemeral port that %s uses for outgoing connections; no server listens on it\n",
-		       text_of(o, "owner"));
+		       field_text(o, "owner"));
 		return;
 	}
-	printf("  %s %s", strcmp(state, "local") ? "owner" : "not exposed:", text_of(o, "owner"));
-	if (*text_of(o, "app"))
-		printf(", application %s", text_of(o, "app"));
-	if (*text_of(o, "comm"))
-		printf(", process %s (%d)", text_of(o, "comm"),
-		       (int)json_integer_value(json_object_get(o, "pid")));
+	printf("  %s %s", strcmp(state, "local") ? "owner" : "not exposed:", field_text(o, "owner"));
+	if (*field_text(o, "app"))
+		printf(", application %s", field_text(o, "app"));
+	if (*field_text(o, "comm"))
+		printf(", process %s (%d)", field_text(o, "comm"), (int)field_int(o, "pid"));
 	if (!strcmp(state, "pinned"))
 		printf(", pinned");
 	else if (!strcmp(state, "down"))
 		printf(", pinned to a failed node; start the node or run `netctl port del`");
-	else if (*text_of(o, "addr"))
-		printf(", bound to %s", text_of(o, "addr"));
+	else if (*field_text(o, "addr"))
+		printf(", bound to %s", field_text(o, "addr"));
 	if (json_object_get(o, "share"))
-		printf(", which gets %d %% of the clients",
-		       (int)json_integer_value(json_object_get(o, "share")));
-	if (json_object_get(o, "share") && !json_integer_value(json_object_get(o, "client_port")))
+		printf(", which gets %d %% of the clients", (int)field_int(o, "share"));
+	if (json_object_get(o, "share") && !field_int(o, "client_port"))
 		printf("; without --affinity the backend also depends on the client's port, so specify "
 		       "CLIENT:PORT");
 	if (!strcmp(state, "local"))
@@ -75,7 +69,7 @@ static void print_owner(json_t *o)
 
 static void print_explanation(json_t *o)
 {
-	const char *node = text_of(o, "node");
+	const char *node = field_text(o, "node");
 	json_t *nodes = json_object_get(o, "nodes"), *view;
 	size_t i;
 
@@ -84,14 +78,14 @@ static void print_explanation(json_t *o)
 	print_owner(o);
 	json_array_foreach(nodes, i, view)
 	{
-		if (!strcmp(text_of(view, "node"), node))
+		if (!strcmp(field_text(view, "node"), node))
 			continue;
-		printf("  %s%s ", print_on(PRINT_DIM), text_of(view, "node"));
-		if (*text_of(view, "error"))
-			printf("%s", text_of(view, "error"));
+		printf("  %s%s ", print_on(PRINT_DIM), field_text(view, "node"));
+		if (*field_text(view, "error"))
+			printf("%s", field_text(view, "error"));
 		else
-			printf("%s: %s (%s)", text_of(view, "verdict"), text_of(view, "text"),
-			       text_of(view, "reason"));
+			printf("%s: %s (%s)", field_text(view, "verdict"), field_text(view, "text"),
+			       field_text(view, "reason"));
 		printf("%s\n", print_off(PRINT_DIM));
 	}
 	print_checks(json_object_get(o, "checks"));
@@ -112,12 +106,12 @@ static const char *local_port(const char *where)
 
 static void print_local(json_t *o)
 {
-	const char *node = text_of(o, "node"), *app = text_of(o, "app");
+	const char *node = field_text(o, "node"), *app = field_text(o, "app");
 
 	printf("%s%s%s%s%s%s(%s)\n", print_on(PRINT_BOLD), node, print_off(PRINT_BOLD), *app ? ": " : "", app,
-	       *node || *app ? " " : "", text_of(o, "reason"));
-	printf("  %s\n  %s runs on %s; its home node is %s\n", text_of(o, "text"), text_of(o, "from"),
-	       text_of(o, "on"), text_of(o, "home"));
+	       *node || *app ? " " : "", field_text(o, "reason"));
+	printf("  %s\n  %s runs on %s; its home node is %s\n", field_text(o, "text"), field_text(o, "from"),
+	       field_text(o, "on"), field_text(o, "home"));
 }
 
 static int explain_local(struct netctl *c, const char *port)
@@ -177,7 +171,7 @@ static void warn_missing(struct netctl *c, json_t *event)
 {
 	(void)c;
 	print_error(EXIT_FAILED, "see `netctl nodes`", "the counters of %s are missing: %s",
-		    text_of(event, "node"), text_of(event, "missing"));
+		    field_text(event, "node"), field_text(event, "missing"));
 }
 
 static int run_stats(struct netctl *c)

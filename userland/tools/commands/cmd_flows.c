@@ -3,15 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/tools/netctl.h"
 
 static char *endpoint(json_t *o, const char *addr, const char *port)
 {
-	const char *host = json_string_value(json_object_get(o, addr)) ?: "?";
+	const char *host = field_string(o, addr) ?: "?";
 	char *text;
 
-	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host,
-			(int)json_integer_value(json_object_get(o, port))) < 0
+	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, port)) < 0
 		       ? NULL
 		       : text;
 }

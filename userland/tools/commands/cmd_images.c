@@ -5,13 +5,9 @@
 
 #include "userland/lib/image/reference.h"
 #include "userland/lib/image/store.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
 
 static int need_root(void)
 {
@@ -48,9 +44,9 @@ static json_t *select_images(const char *given)
 
 	json_array_foreach(all, i, image)
 	{
-		if (!strcmp(text_of(image, "id"), given) ||
-		    (*given && !strcmp(text_of(image, "digest"), given)) ||
-		    (valid && !strcmp(text_of(image, "reference"), reference)))
+		if (!strcmp(field_text(image, "id"), given) ||
+		    (*given && !strcmp(field_text(image, "digest"), given)) ||
+		    (valid && !strcmp(field_text(image, "reference"), reference)))
 			json_array_append(selected, image);
 	}
 	json_decref(all);
@@ -90,7 +86,7 @@ static int run_image_del(struct netctl *c)
 				c->arg[0]);
 	json_array_foreach(images, i, image) r = r ?: remove_image(image, c->arg[0]);
 	if (r == EXIT_OK && !netctl_json(c, images))
-		print_removed(text_of(json_array_get(images, 0), "id"));
+		print_removed(field_text(json_array_get(images, 0), "id"));
 	json_decref(images);
 	return r;
 }

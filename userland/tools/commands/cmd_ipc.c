@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/ipc/ipc_object.h"
 #include "userland/tools/netctl.h"
@@ -28,7 +29,7 @@ static json_t *find_by(json_t *list, const char *key, json_t *value)
 
 static int join_namespace(const char *name, json_t *app, json_t *self)
 {
-	const char *node = json_string_value(json_object_get(app, "node"));
+	const char *node = field_string(app, "node");
 	_close_ int fd = -1;
 	char path[64];
 
@@ -36,7 +37,7 @@ static int join_namespace(const char *name, json_t *app, json_t *self)
 		return print_error(EXIT_FAILED, "see `netctl apps`", "there is no application %s", name);
 	if (!json_equal(json_object_get(app, "node"), json_object_get(self, "node")))
 		return print_error(EXIT_FAILED, "run this command there", "%s runs on %s", name, node);
-	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", (int)json_integer_value(json_object_get(app, "pid")));
+	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", (int)field_int(app, "pid"));
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || setns(fd, CLONE_NEWIPC) < 0)
 		return print_error(EXIT_FAILED, "check that it is running",

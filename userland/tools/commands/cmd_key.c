@@ -2,18 +2,19 @@
 /* netctl key rotate: replace the cluster key on all nodes. The key itself never passes through netctl. */
 #include <stdio.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 static void print_rotated(json_t *o)
 {
 	json_t *without = json_object_get(o, "without"), *node;
-	const char *until = json_string_value(json_object_get(o, "old_until"));
+	const char *until = field_string(o, "old_until");
 	size_t i;
 
 	printf("the cluster key is now number %lld; the previous key is %s%s\n",
-	       (long long)json_integer_value(json_object_get(o, "generation")),
-	       until ? "valid until " : "no longer valid", until ?: "");
+	       (long long)field_int(o, "generation"), until ? "valid until " : "no longer valid",
+	       until ?: "");
 	if (!json_array_size(without))
 		return;
 	printf("the new key has not reached");

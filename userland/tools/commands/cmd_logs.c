@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -14,7 +15,7 @@
 
 static const char *state_of(json_t *result)
 {
-	return json_string_value(json_object_get(json_array_get(result, 0), "state")) ?: "";
+	return field_text(json_array_get(result, 0), "state");
 }
 
 static void print_lines(json_t *lines, size_t from)
@@ -28,7 +29,7 @@ static void report_exit(struct netctl *c, json_t *result)
 {
 	if (!strcmp(state_of(result), "ended"))
 		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0],
-			json_string_value(json_object_get(json_array_get(result, 0), "node")));
+			field_string(json_array_get(result, 0), "node"));
 }
 
 /* ---- follow: poll the tail of the log ---- */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
@@ -49,8 +50,8 @@ static const char *step_text(const char *step)
 
 static void print_progress(struct netctl *c, json_t *event)
 {
-	const char *what = json_string_value(json_object_get(event, "what")) ?: "move";
-	const char *step = json_string_value(json_object_get(event, "step"));
+	const char *what = field_string(event, "what") ?: "move";
+	const char *step = field_string(event, "step");
 	json_t *bytes = json_object_get(event, "bytes"), *of = json_object_get(event, "of");
 	static char last[32]; /* suppresses repeated reports of the same step */
 	char done[32], all[32];
@@ -93,9 +94,9 @@ static void print_count(json_t *o, const char *field, const char *one, const cha
 /* Print which mechanism migrates the TCP connections. */
 static void print_connections_by(json_t *o, const char *between)
 {
-	const char *by = json_string_value(json_object_get(o, "connections_by"));
+	const char *by = field_string(o, "connections_by");
 
-	if (by && strcmp(by, "criu") == 0 && json_integer_value(json_object_get(o, "fast_sockets")) > 0)
+	if (by && strcmp(by, "criu") == 0 && field_int(o, "fast_sockets") > 0)
 		by = "the fast path";
 	if (by)
 		printf("%s%s", between, strcmp(by, "criu") == 0 ? "CRIU" : by);
@@ -105,19 +106,19 @@ static void print_connections_by(json_t *o, const char *between)
 static void print_program(json_t *o, const char *between, const char *verb)
 {
 	json_t *program = json_object_get(o, "program");
-	long long n = json_integer_value(json_object_get(program, "files"));
+	long long n = field_int(program, "files");
 	char size[32];
 
 	if (!n)
 		return;
-	print_bytes(json_number_value(json_object_get(program, "bytes")), size, sizeof(size));
+	print_bytes(field_number(program, "bytes"), size, sizeof(size));
 	printf("%s%lld program %s (%s) %s to the target", between, n, n == 1 ? "file" : "files", size, verb);
 }
 
 /* If pre-copy could not shorten the downtime, print the reason. */
 static void print_rounds_end(json_t *o)
 {
-	const char *end = json_string_value(json_object_get(o, "rounds_end")) ?: "";
+	const char *end = field_text(o, "rounds_end");
 
 	if (strcmp(end, "steady") == 0 || strcmp(end, "limit") == 0)
 		printf(" (the application dirties memory as fast as it is copied)");
@@ -127,18 +128,17 @@ static void print_rounds_end(json_t *o)
 
 static void print_reason(json_t *r, const char *before)
 {
-	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
-	json_int_t pid = json_integer_value(json_object_get(r, "pid"));
-	json_int_t fd = json_integer_value(json_object_get(r, "fd"));
+	const char *path = field_text(r, "path");
+	json_int_t pid = field_int(r, "pid");
+	json_int_t fd = field_int(r, "fd");
 
 	printf("%s", before);
 	if (pid)
 		printf("pid %lld%s", (long long)pid, fd >= 0 || *path ? " " : "");
 	if (fd >= 0)
 		printf("fd %lld%s", (long long)fd, *path ? " " : "");
-	printf("%s%s%s; %s\n", path, *path || pid || fd >= 0 ? ": " : "",
-	       json_string_value(json_object_get(r, "reason")) ?: "?",
-	       json_string_value(json_object_get(r, "remedy")) ?: "");
+	printf("%s%s%s; %s\n", path, *path || pid || fd >= 0 ? ": " : "", field_string(r, "reason") ?: "?",
+	       field_text(r, "remedy"));
 }
 
 void print_notes(json_t *result)
@@ -152,9 +152,8 @@ void print_notes(json_t *result)
 /* Name the network only where there is a choice. A fallback to the cluster network is reported in a note. */
 static void print_network(json_t *o)
 {
-	if (!strcmp(json_string_value(json_object_get(o, "network")) ?: "", "bulk"))
-		printf(" by %s on the bulk network",
-		       json_string_value(json_object_get(o, "transport")) ?: "?");
+	if (!strcmp(field_text(o, "network"), "bulk"))
+		printf(" by %s on the bulk network", field_string(o, "transport") ?: "?");
 }
 
 static void print_summary(json_t *o, const char *target)
@@ -163,8 +162,8 @@ static void print_summary(json_t *o, const char *target)
 	const char *separator = ": ";
 	char size[32];
 
-	printf("%s migrated to %s", json_string_value(json_object_get(o, "app")) ?: "the application",
-	       json_string_value(json_object_get(o, "node")) ?: target);
+	printf("%s migrated to %s", field_string(o, "app") ?: "the application",
+	       field_string(o, "node") ?: target);
 	print_ms(o, "frozen_ms", "downtime", &separator);
 	print_ms(o, "total_ms", "total", &separator);
 	print_count(o, "sockets", "socket", "sockets", &separator);
@@ -178,7 +177,7 @@ static void print_summary(json_t *o, const char *target)
 	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
 	print_rounds_end(o);
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
-	if (json_integer_value(json_object_get(o, "held_packets")))
+	if (field_int(o, "held_packets"))
 		print_ms(o, "stall_ms", "for up to", &(const char *){" "});
 	print_program(o, separator, "copied");
 	printf("\n");
@@ -192,7 +191,7 @@ static void print_estimate(json_t *o)
 
 	if (!json_object_get(o, "estimated_ms"))
 		return;
-	printf("estimated downtime: %.0f ms", json_number_value(json_object_get(o, "estimated_ms")));
+	printf("estimated downtime: %.0f ms", field_number(o, "estimated_ms"));
 	json_object_foreach(json_object_get(o, "estimated_parts"), part, ms)
 	{
 		printf("%s%s %.0f", separator, part, json_number_value(ms));
@@ -208,8 +207,8 @@ static void print_estimate(json_t *o)
 static int print_refusals(json_t *o, const char *target)
 {
 	json_t *list = json_object_get(o, "refusals"), *r;
-	const char *app = json_string_value(json_object_get(o, "app")) ?: "the application";
-	const char *why = json_string_value(json_object_get(o, "connections_why")) ?: "";
+	const char *app = field_string(o, "app") ?: "the application";
+	const char *why = field_text(o, "connections_why");
 	size_t i, n = json_array_size(list);
 
 	if (!n) {
@@ -255,10 +254,10 @@ static int run_migrate(struct netctl *c)
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "refusals")) ? EXIT_FAILED : EXIT_OK;
 	else if (dry_run && json_is_false(json_object_get(o, "changed")))
-		printf("%s already runs on %s, so nothing would be migrated\n",
-		       json_string_value(json_object_get(o, "app")), c->arg[1]);
+		printf("%s already runs on %s, so nothing would be migrated\n", field_string(o, "app"),
+		       c->arg[1]);
 	else if (dry_run)
-		r = print_refusals(o, json_string_value(json_object_get(o, "node")) ?: c->arg[1]);
+		r = print_refusals(o, field_string(o, "node") ?: c->arg[1]);
 	else if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
 	else

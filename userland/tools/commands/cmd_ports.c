@@ -4,32 +4,30 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 static char *service(json_t *o)
 {
-	const char *addr = json_string_value(json_object_get(o, "addr"));
-	const char *vip = json_string_value(json_object_get(o, "vip"));
+	const char *addr = field_string(o, "addr");
+	const char *vip = field_string(o, "vip");
 	const char *host = vip && *vip ? vip : addr ?: "?";
 	char *text;
 
-	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host,
-			(int)json_integer_value(json_object_get(o, "port"))) < 0
+	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, "port")) < 0
 		       ? NULL
 		       : text;
 }
 
 static char *process(json_t *o)
 {
-	const char *comm = json_string_value(json_object_get(o, "comm"));
+	const char *comm = field_string(o, "comm");
 	char *text;
 
 	if (!comm || !*comm)
 		return NULL;
-	return asprintf(&text, "%s (%d)", comm, (int)json_integer_value(json_object_get(o, "pid"))) < 0
-		       ? NULL
-		       : text;
+	return asprintf(&text, "%s (%d)", comm, (int)field_int(o, "pid")) < 0 ? NULL : text;
 }
 
 /* Format a backend's percentage of the clients of a load-balanced port. */
@@ -37,9 +35,7 @@ static char *share(json_t *o)
 {
 	char *text = NULL;
 
-	return json_object_get(o, "weight") &&
-			       asprintf(&text, "%d %%",
-					(int)json_integer_value(json_object_get(o, "share"))) > 0
+	return json_object_get(o, "weight") && asprintf(&text, "%d %%", (int)field_int(o, "share")) > 0
 		       ? text
 		       : NULL;
 }
@@ -74,8 +70,8 @@ static void keep_wanted(json_t *result, const char *vip, const char *proto)
 	while (i-- > 0) {
 		json_t *o = json_array_get(result, i);
 
-		if ((vip && strcmp(json_string_value(json_object_get(o, "vip")) ?: "", vip)) ||
-		    (proto && strcmp(json_string_value(json_object_get(o, "proto")) ?: "", proto)))
+		if ((vip && strcmp(field_text(o, "vip"), vip)) ||
+		    (proto && strcmp(field_text(o, "proto"), proto)))
 			json_array_remove(result, i);
 	}
 }
@@ -101,8 +97,7 @@ static void show(struct netctl *c, json_t *result, const char *none)
 	if (json_array_size(result) || !json_array_size(leased))
 		netctl_show(c, result, columns, N_COLUMNS(columns), none);
 	json_array_foreach(leased, i, o)
-		printf("ephemeral ports of %s: %s\n", json_string_value(json_object_get(o, "node")),
-		       json_string_value(json_object_get(o, "ranges")));
+		printf("ephemeral ports of %s: %s\n", field_string(o, "node"), field_string(o, "ranges"));
 	json_decref(leased);
 }
 
@@ -117,9 +112,9 @@ static int run_ports(struct netctl *c)
 		json_decref(args);
 		return EXIT_USAGE;
 	}
-	snprintf(vip, sizeof(vip), "%s", json_string_value(json_object_get(args, "vip")) ?: "");
+	snprintf(vip, sizeof(vip), "%s", field_text(args, "vip"));
 	if (c->arg[0] && strchr(c->arg[0], '/'))
-		snprintf(proto, sizeof(proto), "%s", json_string_value(json_object_get(args, "proto")) ?: "");
+		snprintf(proto, sizeof(proto), "%s", field_text(args, "proto"));
 	else
 		json_object_del(args, "proto"); /* match both TCP and UDP */
 	if (node)

@@ -3,18 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 /* Format CPU time as hours, minutes and seconds, like ps(1). */
 static char *cpu_text(json_t *o)
 {
-	long long s = json_integer_value(json_object_get(o, "cpu_ms")) / 1000;
+	long long s = field_int(o, "cpu_ms") / 1000;
 	char *text;
 
 	return asprintf(&text, "%lld:%02lld:%02lld", s / 3600, s / 60 % 60, s % 60) < 0 ? NULL : text;
@@ -33,8 +29,8 @@ static int report_node_errors(json_t *list)
 		r = print_error(EXIT_FAILED,
 				"check with `netctl nodes` that the node is up; older releases do not "
 				"support this query",
-				"cannot list all processes on %s: %s", text_of(o, "node"),
-				text_of(o, "error"));
+				"cannot list all processes on %s: %s", field_text(o, "node"),
+				field_text(o, "error"));
 		json_array_remove(list, i);
 	}
 	return r;
@@ -45,7 +41,7 @@ static void keep_app(json_t *list, const char *app)
 	for (size_t i = json_array_size(list); i-- > 0;) {
 		json_t *o = json_array_get(list, i);
 
-		if (!json_object_get(o, "error") && strcmp(text_of(o, "app"), app))
+		if (!json_object_get(o, "error") && strcmp(field_text(o, "app"), app))
 			json_array_remove(list, i);
 	}
 }

@@ -7,6 +7,7 @@
 
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/trim.h"
@@ -15,16 +16,6 @@
 #include "userland/tools/words.h"
 
 /* ---- export ---- */
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
-static int number_of(json_t *o, const char *field)
-{
-	return (int)json_integer_value(json_object_get(o, field));
-}
 
 /* `words` are the arguments for netctl. This function steals the reference. */
 static void add_command(json_t *list, json_t *words)
@@ -42,9 +33,9 @@ static void add_settings(json_t *list, json_t *settings)
 	{
 		if (json_equal(json_object_get(s, "value"), json_object_get(s, "default")))
 			continue;
-		snprintf(value, sizeof(value), "%d", number_of(s, "value"));
-		add_command(list, json_pack("[s s s]", "set", text_of(s, "key"),
-					    json_string_value(json_object_get(s, "value")) ?: value));
+		snprintf(value, sizeof(value), "%d", (int)field_int(s, "value"));
+		add_command(list, json_pack("[s s s]", "set", field_text(s, "key"),
+					    field_string(s, "value") ?: value));
 	}
 }
 
@@ -62,15 +53,15 @@ static void add_vips(json_t *list, json_t *vips)
 
 	json_array_foreach(vips, i, v)
 	{
-		snprintf(addr, sizeof(addr), "%s/%d", text_of(v, "addr"), number_of(v, "prefix"));
+		snprintf(addr, sizeof(addr), "%s/%d", field_text(v, "addr"), (int)field_int(v, "prefix"));
 		words = json_pack("[s s s]", "vip", "add", addr);
-		if (*text_of(v, "dev"))
-			add_pair(words, "dev", text_of(v, "dev"));
-		if (strcmp(text_of(v, "mode"), "auto"))
-			add_pair(words, "--mode", text_of(v, "mode"));
-		if (!strcmp(text_of(v, "datapath"), "netfilter"))
+		if (*field_text(v, "dev"))
+			add_pair(words, "dev", field_text(v, "dev"));
+		if (strcmp(field_text(v, "mode"), "auto"))
+			add_pair(words, "--mode", field_text(v, "mode"));
+		if (!strcmp(field_text(v, "datapath"), "netfilter"))
 			add_pair(words, "--datapath", "netfilter");
-		add_pair(words, "--mac", text_of(v, "mac"));
+		add_pair(words, "--mac", field_text(v, "mac"));
 		add_command(list, words);
 	}
 }
@@ -78,36 +69,38 @@ static void add_vips(json_t *list, json_t *vips)
 /* Return true if an administrator assigned the port, rather than a program claiming it. */
 static bool is_pinned(json_t *p)
 {
-	return !strcmp(text_of(p, "state"), "pinned") || !strcmp(text_of(p, "state"), "down");
+	return !strcmp(field_text(p, "state"), "pinned") || !strcmp(field_text(p, "state"), "down");
 }
 
 static bool is_next(json_t *p, json_t *before, int last)
 {
 	/* Load-balanced ports have individual weights and are never merged into a range. */
 	return before && !json_object_get(p, "weight") && !json_object_get(before, "weight") &&
-	       number_of(p, "port") == last + 1 && last + 1 - number_of(before, "port") < PIN_RANGE &&
-	       !strcmp(text_of(p, "vip"), text_of(before, "vip")) &&
-	       !strcmp(text_of(p, "proto"), text_of(before, "proto")) &&
-	       !strcmp(text_of(p, "node"), text_of(before, "node"));
+	       (int)field_int(p, "port") == last + 1 &&
+	       last + 1 - (int)field_int(before, "port") < PIN_RANGE &&
+	       !strcmp(field_text(p, "vip"), field_text(before, "vip")) &&
+	       !strcmp(field_text(p, "proto"), field_text(before, "proto")) &&
+	       !strcmp(field_text(p, "node"), field_text(before, "node"));
 }
 
 static void add_range(json_t *list, json_t *first, int last)
 {
-	const char *vip = text_of(first, "vip"), *udp = strcmp(text_of(first, "proto"), "udp") ? "" : "/udp";
+	const char *vip = field_text(first, "vip"),
+		   *udp = strcmp(field_text(first, "proto"), "udp") ? "" : "/udp";
 	bool v6 = strchr(vip, ':');
 	char port[128], end[16] = "", weight[16];
 	json_t *words;
 
 	if (!first)
 		return;
-	if (last > number_of(first, "port"))
+	if (last > (int)field_int(first, "port"))
 		snprintf(end, sizeof(end), "-%d", last);
 	snprintf(port, sizeof(port), "%s%s%s:%d%s%s", v6 ? "[" : "", vip, v6 ? "]" : "",
-		 number_of(first, "port"), end, udp);
-	words = json_pack("[s s s s s]", "port", "add", port, "node", text_of(first, "node"));
+		 (int)field_int(first, "port"), end, udp);
+	words = json_pack("[s s s s s]", "port", "add", port, "node", field_text(first, "node"));
 	if (json_object_get(first, "weight")) {
 		json_array_append_new(words, json_string("--share"));
-		snprintf(weight, sizeof(weight), "%d", number_of(first, "weight"));
+		snprintf(weight, sizeof(weight), "%d", (int)field_int(first, "weight"));
 		add_pair(words, "--weight", weight);
 	}
 	add_command(list, words);
@@ -117,9 +110,9 @@ static int compare_ports(const void *a, const void *b)
 {
 	json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
 
-	return strcmp(text_of(x, "vip"), text_of(y, "vip"))
-		       ?: strcmp(text_of(x, "proto"), text_of(y, "proto"))
-			       ?: number_of(x, "port") - number_of(y, "port");
+	return strcmp(field_text(x, "vip"), field_text(y, "vip"))
+		       ?: strcmp(field_text(x, "proto"), field_text(y, "proto"))
+			       ?: (int)field_int(x, "port") - (int)field_int(y, "port");
 }
 
 static void add_ports(json_t *list, json_t *ports)
@@ -136,7 +129,7 @@ static void add_ports(json_t *list, json_t *ports)
 			add_range(list, first, last);
 			first = pinned[i];
 		}
-		last = number_of(pinned[i], "port");
+		last = (int)field_int(pinned[i], "port");
 	}
 	add_range(list, first, last);
 	free(pinned);
@@ -329,10 +322,10 @@ static void show_done(struct netctl *c, json_t *done)
 		return;
 	json_array_foreach(done, i, o)
 	{
-		if (!json_is_true(json_object_get(o, "changed")))
+		if (!field_true(o, "changed"))
 			continue;
 		changed = true;
-		printf("changed: %s\n", text_of(o, "command"));
+		printf("changed: %s\n", field_text(o, "command"));
 	}
 	if (!changed)
 		printf("unchanged\n");

@@ -3,63 +3,55 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
 /* ---- status ---- */
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "-";
-}
-
-static long long number_of(json_t *o, const char *field)
-{
-	return json_integer_value(json_object_get(o, field));
-}
-
 static void print_count(json_t *o, const char *field, const char *one, const char *many, const char *end)
 {
-	long long n = number_of(o, field);
+	long long n = field_int(o, field);
 
 	printf("%lld %s%s", n, n == 1 ? one : many, end);
 }
 
 static void print_condition(json_t *o)
 {
-	const char *condition = text_of(o, "condition");
+	const char *condition = field_or_dash(o, "condition");
 	json_t *problems = json_object_get(o, "problems"), *p;
 	bool failed = !strcmp(condition, "failed");
 	enum print_style style = failed ? PRINT_RED : json_array_size(problems) ? PRINT_YELLOW : PRINT_GREEN;
 	size_t i;
 
 	printf("%s%s%s", print_on(style), condition, print_off(style));
-	json_array_foreach(problems, i, p)
-		printf("%s%s; %s\n", i ? "  also: " : ": ", text_of(p, "problem"), text_of(p, "remedy"));
+	json_array_foreach(problems, i, p) printf("%s%s; %s\n", i ? "  also: " : ": ",
+						  field_or_dash(p, "problem"), field_or_dash(p, "remedy"));
 	if (!json_array_size(problems))
-		printf(": %lld of %lld nodes up, leader %s\n", number_of(o, "nodes_up"),
-		       number_of(o, "nodes"), text_of(o, "leader"));
+		printf(": %lld of %lld nodes up, leader %s\n", field_int(o, "nodes_up"),
+		       field_int(o, "nodes"), field_or_dash(o, "leader"));
 }
 
 static void print_details(json_t *o)
 {
 	json_t *datapath = json_object_get(o, "datapath");
-	long long lease = number_of(o, "lease_left_ms");
+	long long lease = field_int(o, "lease_left_ms");
 
 	printf("\n  node       %s%s%s, %s, lease %lld ms left of %lld\n", print_on(PRINT_BOLD),
-	       text_of(o, "node"), print_off(PRINT_BOLD), text_of(o, "state"), lease,
-	       number_of(o, "lease_ms"));
+	       field_or_dash(o, "node"), print_off(PRINT_BOLD), field_or_dash(o, "state"), lease,
+	       field_int(o, "lease_ms"));
 	printf("  cluster    %lld of %lld nodes up, %lld of %lld voters%s, leader %s, transport %s%s\n",
-	       number_of(o, "nodes_up"), number_of(o, "nodes"), number_of(o, "voters_up"),
-	       number_of(o, "voters"), json_is_false(json_object_get(o, "quorum")) ? " at last contact" : "",
-	       text_of(o, "leader"), text_of(o, "transport"),
+	       field_int(o, "nodes_up"), field_int(o, "nodes"), field_int(o, "voters_up"),
+	       field_int(o, "voters"), json_is_false(json_object_get(o, "quorum")) ? " at last contact" : "",
+	       field_or_dash(o, "leader"), field_or_dash(o, "transport"),
 	       json_is_false(json_object_get(o, "secure")) ? " (CLEAR TEXT)" : "");
-	if (datapath && number_of(datapath, "exposed") < number_of(datapath, "vips"))
-		printf("  data path  %s, %lld of %lld VIPs exposed so far\n", text_of(datapath, "datapath"),
-		       number_of(datapath, "exposed"), number_of(datapath, "vips"));
+	if (datapath && field_int(datapath, "exposed") < field_int(datapath, "vips"))
+		printf("  data path  %s, %lld of %lld VIPs exposed so far\n",
+		       field_or_dash(datapath, "datapath"), field_int(datapath, "exposed"),
+		       field_int(datapath, "vips"));
 	else if (datapath)
-		printf("  data path  %s, XDP %s, listen %s\n", text_of(datapath, "datapath"),
-		       text_of(datapath, "xdp"), text_of(datapath, "listen"));
+		printf("  data path  %s, XDP %s, listen %s\n", field_or_dash(datapath, "datapath"),
+		       field_or_dash(datapath, "xdp"), field_or_dash(datapath, "listen"));
 	printf("  objects    ");
 	print_count(o, "vips", "VIP", "VIPs", ", ");
 	print_count(o, "ports", "port", "ports", ", ");
@@ -70,11 +62,11 @@ static void print_details(json_t *o)
 /* As with every command, the exit status is 4 if the node is not in a cluster and 3 if there is no quorum. */
 static int status_code(json_t *o, bool check)
 {
-	if (!strcmp(text_of(o, "state"), "idle") || json_is_null(json_object_get(o, "node")))
+	if (!strcmp(field_or_dash(o, "state"), "idle") || json_is_null(json_object_get(o, "node")))
 		return EXIT_NO_NETD;
 	if (json_is_false(json_object_get(o, "quorum")))
 		return EXIT_NO_QUORUM;
-	return !check || json_is_true(json_object_get(o, "healthy")) ? EXIT_OK : EXIT_FAILED;
+	return !check || field_true(o, "healthy") ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run_status(struct netctl *c)
@@ -110,33 +102,32 @@ static char *node_name(json_t *o)
 {
 	char *text;
 
-	return asprintf(&text, "%s%s", text_of(o, "node"),
-			json_is_true(json_object_get(o, "self")) ? " (this)" : "") < 0
+	return asprintf(&text, "%s%s", field_or_dash(o, "node"), field_true(o, "self") ? " (this)" : "") < 0
 		       ? NULL
 		       : text;
 }
 
 static char *node_role(json_t *o)
 {
-	bool witness = json_is_true(json_object_get(o, "witness"));
+	bool witness = field_true(o, "witness");
 
-	if (json_is_true(json_object_get(o, "leader")))
+	if (field_true(o, "leader"))
 		return strdup(witness ? "witness, leader" : "leader");
-	if (json_is_true(json_object_get(o, "no_vote")))
-		return strdup(strcmp(text_of(o, "role"), "voter") ? "no-vote" : "no-vote, voter");
-	return strdup(witness ? "witness" : text_of(o, "role"));
+	if (field_true(o, "no_vote"))
+		return strdup(strcmp(field_or_dash(o, "role"), "voter") ? "no-vote" : "no-vote, voter");
+	return strdup(witness ? "witness" : field_or_dash(o, "role"));
 }
 
 /* Return the state to display. The flags away, suspect and drained override the `state` field. */
 static char *node_state(json_t *o)
 {
-	if (json_is_true(json_object_get(o, "away")))
+	if (field_true(o, "away"))
 		return strdup("away");
-	if (json_is_true(json_object_get(o, "suspect")))
+	if (field_true(o, "suspect"))
 		return strdup("unheard");
-	if (json_is_true(json_object_get(o, "drained")) && !strcmp(text_of(o, "state"), "up"))
+	if (field_true(o, "drained") && !strcmp(field_or_dash(o, "state"), "up"))
 		return strdup("drained");
-	return strdup(text_of(o, "state"));
+	return strdup(field_or_dash(o, "state"));
 }
 
 static char *node_lease(json_t *o)
@@ -144,7 +135,7 @@ static char *node_lease(json_t *o)
 	json_t *ms = json_object_get(o, "lease_left_ms");
 	char *text;
 
-	return !json_is_integer(ms) || asprintf(&text, "%lld ms", number_of(o, "lease_left_ms")) < 0 ? NULL
+	return !json_is_integer(ms) || asprintf(&text, "%lld ms", field_int(o, "lease_left_ms")) < 0 ? NULL
 												     : text;
 }
 
@@ -153,7 +144,7 @@ static char *node_latency(json_t *o)
 	json_t *us = json_object_get(o, "latency_us");
 	char *text;
 
-	return !json_is_integer(us) || asprintf(&text, "%.2f ms", number_of(o, "latency_us") / 1000.0) < 0
+	return !json_is_integer(us) || asprintf(&text, "%.2f ms", field_int(o, "latency_us") / 1000.0) < 0
 		       ? NULL
 		       : text;
 }
@@ -162,7 +153,7 @@ static char *node_transport(json_t *o)
 {
 	char *text;
 
-	return asprintf(&text, "%s%s", text_of(o, "transport"),
+	return asprintf(&text, "%s%s", field_or_dash(o, "transport"),
 			json_is_false(json_object_get(o, "secure")) ? ", clear text" : "") < 0
 		       ? NULL
 		       : text;

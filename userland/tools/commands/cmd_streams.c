@@ -2,17 +2,13 @@
 /* netctl streams: list local connections that a migration has split across nodes. */
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 static bool is_of(json_t *o, const char *app)
 {
-	return strcmp(text_of(o, "app"), app) == 0 || strcmp(text_of(o, "peer_app"), app) == 0;
+	return strcmp(field_text(o, "app"), app) == 0 || strcmp(field_text(o, "peer_app"), app) == 0;
 }
 
 /* Keep the error entries of nodes that did not answer, because the application may have connections there. */
@@ -44,7 +40,7 @@ static json_t *take_node_errors(json_t *list)
 
 static char *peer(json_t *o)
 {
-	const char *app = text_of(o, "peer_app"), *name = *app ? app : text_of(o, "peer_program");
+	const char *app = field_text(o, "peer_app"), *name = *app ? app : field_text(o, "peer_program");
 
 	return *name ? strdup(name) : NULL;
 }
@@ -74,7 +70,7 @@ static int show(struct netctl *c, json_t *list)
 	json_array_foreach(silent, i, o) r = print_error(
 		EXIT_FAILED,
 		"check with `netctl nodes` that the node is up; older releases do not support this query",
-		"cannot list the connections on %s: %s", text_of(o, "node"), text_of(o, "error"));
+		"cannot list the connections on %s: %s", field_text(o, "node"), field_text(o, "error"));
 	json_decref(silent);
 	return r;
 }

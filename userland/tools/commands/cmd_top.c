@@ -9,6 +9,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
@@ -27,11 +28,6 @@ static struct {
 	json_t *chosen; /* selected row; a borrowed reference into `view` */
 	json_t *view;
 } top;
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 /* ---- sampling the cluster ---- */
 
@@ -78,12 +74,12 @@ static char *percent(json_t *o)
 {
 	char *text;
 
-	return asprintf(&text, "%.1f%%", json_number_value(json_object_get(o, "cpu"))) < 0 ? NULL : text;
+	return asprintf(&text, "%.1f%%", field_number(o, "cpu")) < 0 ? NULL : text;
 }
 
 static char *rate(json_t *o, const char *field, bool bytes)
 {
-	double n = json_number_value(json_object_get(o, field));
+	double n = field_number(o, field);
 	char amount[32], *text;
 
 	if (bytes)
@@ -115,12 +111,12 @@ static char *packets_out(json_t *o)
 
 static char *address(json_t *o)
 {
-	const char *vip = text_of(o, "vip");
+	const char *vip = field_text(o, "vip");
 	bool v6 = strchr(vip, ':');
 	char *text;
 
-	return asprintf(&text, "%s%s%s:%d/%s", v6 ? "[" : "", vip, v6 ? "]" : "",
-			(int)json_integer_value(json_object_get(o, "port")), text_of(o, "proto")) < 0
+	return asprintf(&text, "%s%s%s:%d/%s", v6 ? "[" : "", vip, v6 ? "]" : "", (int)field_int(o, "port"),
+			field_text(o, "proto")) < 0
 		       ? NULL
 		       : text;
 }
@@ -185,8 +181,8 @@ static void put_moves(FILE *f)
 
 	json_array_foreach(moves, i, m)
 		fprintf(f, "%s%s%s is migrating from %s to %s: %s\n", print_on(PRINT_YELLOW),
-			text_of(m, "app"), print_off(PRINT_YELLOW), text_of(m, "from"), text_of(m, "to"),
-			text_of(m, "step"));
+			field_text(m, "app"), print_off(PRINT_YELLOW), field_text(m, "from"),
+			field_text(m, "to"), field_text(m, "step"));
 }
 
 static const struct {
@@ -196,7 +192,7 @@ static const struct {
 
 static char *frame(void)
 {
-	const char *condition = text_of(top.view, "condition"), *problem = text_of(top.view, "problem");
+	const char *condition = field_text(top.view, "condition"), *problem = field_text(top.view, "problem");
 	enum print_style style = print_state_style(condition);
 	char *text = NULL;
 	size_t size;
@@ -253,7 +249,7 @@ static bool read_line(const char *question, char *out, size_t size)
 
 static void move_app(void)
 {
-	const char *app = text_of(top.chosen, "app");
+	const char *app = field_text(top.chosen, "app");
 	char question[128], node[64];
 
 	if (!*app)
@@ -265,7 +261,7 @@ static void move_app(void)
 
 static void drain_or_resume(const char *command)
 {
-	const char *node = text_of(top.chosen, "node");
+	const char *node = field_text(top.chosen, "node");
 	char question[128], answer[8];
 
 	if (!*node)
@@ -277,7 +273,7 @@ static void drain_or_resume(const char *command)
 
 static void show_details(void)
 {
-	const char *app = text_of(top.chosen, "app"), *node = text_of(top.chosen, "node");
+	const char *app = field_text(top.chosen, "app"), *node = field_text(top.chosen, "node");
 	const char *const of_app[] = {"ps", app, NULL}, *const log[] = {"logs", app, "--lines", "20", NULL};
 	const char *const of_node[] = {"ports", "--node", node, NULL};
 	_free_ char *first = top_job_output(*app ? of_app : of_node),

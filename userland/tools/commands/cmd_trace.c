@@ -4,18 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
-
-static const char *text_of(json_t *o, const char *key)
-{
-	return json_string_value(json_object_get(o, key)) ?: "";
-}
-
-static long long number_of(json_t *o, const char *key)
-{
-	return json_integer_value(json_object_get(o, key));
-}
 
 static void print_line(const json_t *o)
 {
@@ -26,7 +17,7 @@ static void print_line(const json_t *o)
 
 static void print_packet(struct netctl *c, json_t *e)
 {
-	const char *time = text_of(e, "time"), *verdict = text_of(e, "verdict");
+	const char *time = field_text(e, "time"), *verdict = field_text(e, "verdict");
 
 	if (c->json) {
 		print_line(e);
@@ -34,14 +25,14 @@ static void print_packet(struct netctl *c, json_t *e)
 	}
 	printf("%s%.15s%s %s%-8s%s %-6s %s%-7s%s %s", print_on(PRINT_DIM),
 	       strlen(time) > 11 ? time + 11 : time, print_off(PRINT_DIM), print_on(PRINT_BOLD),
-	       text_of(e, "node"), print_off(PRINT_BOLD), text_of(e, "where"), print_on(PRINT_CYAN), verdict,
-	       print_off(PRINT_CYAN), text_of(e, "reason"));
-	if (*text_of(e, "for"))
-		printf(" (%s)", text_of(e, "for"));
-	printf("  :%lld %lld bytes", number_of(e, "client_port"), number_of(e, "bytes"));
-	if (*text_of(e, "flags"))
-		printf(" %s seq %lld", text_of(e, "flags"), number_of(e, "seq"));
-	if (json_is_true(json_object_get(e, "icmp")))
+	       field_text(e, "node"), print_off(PRINT_BOLD), field_text(e, "where"), print_on(PRINT_CYAN),
+	       verdict, print_off(PRINT_CYAN), field_text(e, "reason"));
+	if (*field_text(e, "for"))
+		printf(" (%s)", field_text(e, "for"));
+	printf("  :%lld %lld bytes", field_int(e, "client_port"), field_int(e, "bytes"));
+	if (*field_text(e, "flags"))
+		printf(" %s seq %lld", field_text(e, "flags"), field_int(e, "seq"));
+	if (field_true(e, "icmp"))
 		printf(" ICMP error for this flow");
 	printf("\n");
 	netctl_flush();
@@ -72,10 +63,11 @@ static int report_node_errors(json_t *result)
 
 	json_array_foreach(result, i, o)
 	{
-		if (*text_of(o, "error"))
+		if (*field_text(o, "error"))
 			r = print_error(EXIT_FAILED,
 					"stop other traces, and check `netctl nodes` and `netctl vips`",
-					"cannot trace on %s: %s", text_of(o, "node"), text_of(o, "error"));
+					"cannot trace on %s: %s", field_text(o, "node"),
+					field_text(o, "error"));
 	}
 	return r;
 }

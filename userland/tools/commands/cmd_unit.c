@@ -151,12 +151,6 @@ static void setting(struct unit *u, const char *key, const char *value)
 			add_reset(u, key, restrictions[i].none);
 }
 
-static void close_unit(FILE **f)
-{
-	if (*f)
-		fclose(*f);
-}
-
 /* Read a line together with its continuation lines. Text that exceeds the buffer is truncated. */
 static bool next_line(FILE *f, char *line, size_t size)
 {
@@ -185,7 +179,7 @@ static char *trim_blanks(char *text)
 
 static bool read_unit(struct unit *u, const char *path)
 {
-	_cleanup_(close_unit) FILE *f = fopen(path, "re");
+	_fclose_ FILE *f = fopen(path, "re");
 	char line[LINE_MAX_LEN], *key, *value;
 	bool service = false;
 

@@ -5,6 +5,7 @@
 #include <sys/utsname.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/version.h"
 #include "userland/tools/netctl.h"
@@ -33,12 +34,12 @@ static int run_version(struct netctl *c)
 	if (!netctl_json(c, list)) {
 		printf("netctl %s\n", SSI_VERSION);
 		if (netd)
-			printf("netd   %s\n", json_string_value(json_object_get(netd, "version")) ?: "?");
+			printf("netd   %s\n", field_string(netd, "version") ?: "?");
 		else
 			printf("netd   is not running\n");
 		printf("kernel %s\n", u.release);
 	}
-	if (netd && json_integer_value(json_object_get(netd, "protocol")) != SSI_CTL_PROTOCOL)
+	if (netd && field_int(netd, "protocol") != SSI_CTL_PROTOCOL)
 		fprintf(stderr,
 			"netctl: netctl and netd use different protocol versions; after an upgrade, run "
 			"`systemctl restart netd`\n");

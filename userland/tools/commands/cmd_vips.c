@@ -4,13 +4,9 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
-
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
 
 /* List the nodes on which the VIP is not up, with their states. */
 static char *vip_trouble(json_t *o)
@@ -25,12 +21,11 @@ static char *vip_trouble(json_t *o)
 		return NULL;
 	json_array_foreach(nodes, i, node)
 	{
-		const char *state = json_string_value(json_object_get(node, "state"));
+		const char *state = field_string(node, "state");
 
 		if (!state || !strcmp(state, "up"))
 			continue;
-		fprintf(f, "%s%s: %s", any ? "; " : "",
-			json_string_value(json_object_get(node, "node")) ?: "?", state);
+		fprintf(f, "%s%s: %s", any ? "; " : "", field_string(node, "node") ?: "?", state);
 		any = true;
 	}
 	if (!any)
@@ -42,7 +37,7 @@ static char *vip_trouble(json_t *o)
 /* Format the configured data path, followed by the nodes that use the other one. */
 static char *vip_datapath(json_t *o)
 {
-	const char *asked = json_string_value(json_object_get(o, "datapath")) ?: "?";
+	const char *asked = field_string(o, "datapath") ?: "?";
 	json_t *node, *nodes = json_object_get(o, "nodes");
 	char *text = NULL;
 	size_t size, i;
@@ -54,13 +49,13 @@ static char *vip_datapath(json_t *o)
 	fputs(asked, f);
 	json_array_foreach(nodes, i, node)
 	{
-		const char *has = json_string_value(json_object_get(node, "datapath"));
+		const char *has = field_string(node, "datapath");
 
 		if (!has || !strcmp(has, asked) || !strcmp(has, "none"))
 			continue;
 		if (!any)
 			fprintf(f, "; %s on", has);
-		fprintf(f, " %s", json_string_value(json_object_get(node, "node")) ?: "?");
+		fprintf(f, " %s", field_string(node, "node") ?: "?");
 		any = true;
 	}
 	fclose(f);
@@ -71,15 +66,14 @@ static char *vip_addr(json_t *o)
 {
 	char *text;
 
-	return asprintf(&text, "%s/%d", json_string_value(json_object_get(o, "addr")) ?: "?",
-			(int)json_integer_value(json_object_get(o, "prefix"))) < 0
+	return asprintf(&text, "%s/%d", field_string(o, "addr") ?: "?", (int)field_int(o, "prefix")) < 0
 		       ? NULL
 		       : text;
 }
 
 static bool is_auto_front(json_t *o)
 {
-	return !strcmp(text_of(o, "mode"), "auto") && !strcmp(text_of(o, "way"), "front");
+	return !strcmp(field_text(o, "mode"), "auto") && !strcmp(field_text(o, "way"), "front");
 }
 
 /* Format the mode. For `auto`, append the mode that was selected. */
@@ -87,21 +81,21 @@ static char *vip_mode(json_t *o)
 {
 	char *text;
 
-	if (strcmp(text_of(o, "mode"), "auto") || !*text_of(o, "way"))
-		return strdup(text_of(o, "mode"));
-	return asprintf(&text, "auto:%s", text_of(o, "way")) < 0 ? NULL : text;
+	if (strcmp(field_text(o, "mode"), "auto") || !*field_text(o, "way"))
+		return strdup(field_text(o, "mode"));
+	return asprintf(&text, "auto:%s", field_text(o, "way")) < 0 ? NULL : text;
 }
 
 static char *vip_front(json_t *o)
 {
-	return strdup(*text_of(o, "front")		   ? text_of(o, "front")
-		      : strcmp(text_of(o, "way"), "front") ? "-"
-							   : "none");
+	return strdup(*field_text(o, "front")		      ? field_text(o, "front")
+		      : strcmp(field_text(o, "way"), "front") ? "-"
+							      : "none");
 }
 
 static char *vip_why(json_t *o)
 {
-	return strdup(is_auto_front(o) ? text_of(o, "why") : "-");
+	return strdup(is_auto_front(o) ? field_text(o, "why") : "-");
 }
 
 static int run_vips(struct netctl *c)
@@ -139,14 +133,14 @@ static void print_added(json_t *o)
 	}
 	trouble = vip_trouble(o);
 	if (trouble && strcmp(trouble, "-"))
-		printf("added, but not exposed on all nodes: %s; %s\n", text_of(o, "addr"), trouble);
+		printf("added, but not exposed on all nodes: %s; %s\n", field_text(o, "addr"), trouble);
 	else
-		printf("exposed on all nodes: %s\n", text_of(o, "addr"));
+		printf("exposed on all nodes: %s\n", field_text(o, "addr"));
 	free(trouble);
 	if (is_auto_front(o))
-		printf("using director mode because the network does not flood: %s\n", text_of(o, "why"));
-	if (*text_of(o, "front"))
-		printf("the director is %s\n", text_of(o, "front"));
+		printf("using director mode because the network does not flood: %s\n", field_text(o, "why"));
+	if (*field_text(o, "front"))
+		printf("the director is %s\n", field_text(o, "front"));
 }
 
 /* netd keeps a VIP that it could not expose, and keeps trying. */
@@ -155,13 +149,13 @@ static int report_problem(json_t *o)
 	_free_ char *trouble = vip_trouble(o);
 	bool named = trouble && strcmp(trouble, "-");
 
-	if (!*text_of(o, "problem"))
+	if (!*field_text(o, "problem"))
 		return EXIT_OK;
 	return print_error(
 		EXIT_FAILED,
 		"netd keeps trying; remove the cause (see `netctl status`), or run `netctl vip del`",
-		"%s is configured, but %s%s%s", text_of(o, "addr"), text_of(o, "problem"), named ? ": " : "",
-		named ? trouble : "");
+		"%s is configured, but %s%s%s", field_text(o, "addr"), field_text(o, "problem"),
+		named ? ": " : "", named ? trouble : "");
 }
 
 static int run_vip_add(struct netctl *c)

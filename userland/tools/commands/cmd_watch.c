@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
@@ -25,9 +26,9 @@ struct watch {
 /* Explain which events were lost and why. */
 static void print_lost(json_t *event)
 {
-	long long count = json_integer_value(json_object_get(event, "count"));
+	long long count = field_int(event, "count");
 
-	if (json_is_true(json_object_get(event, "restarted")))
+	if (field_true(event, "restarted"))
 		printf(" earlier events are missing: netd was restarted, or the sequence number is from "
 		       "another node");
 	if (count)
@@ -38,8 +39,8 @@ static void print_lost(json_t *event)
 
 static void print_event(struct netctl *c, json_t *event)
 {
-	const char *time = json_string_value(json_object_get(event, "time")) ?: "";
-	const char *kind = json_string_value(json_object_get(event, "kind")) ?: "?";
+	const char *time = field_text(event, "time");
+	const char *kind = field_string(event, "kind") ?: "?";
 	const char *key;
 	json_t *value;
 
@@ -72,7 +73,7 @@ static void on_event(void *arg, json_t *event)
 {
 	struct watch *w = arg;
 
-	w->seq = json_integer_value(json_object_get(event, "seq"));
+	w->seq = field_int(event, "seq");
 	print_event(w->c, event);
 	netctl_flush();
 }
@@ -111,10 +112,9 @@ static int run_watch(struct netctl *c)
 		}
 		json_decref(args);
 		if (r == 0) { /* netd ends a watch only with an error */
-			r = print_error(
-				(int)json_integer_value(json_object_get(answer, "code")) ?: EXIT_FAILED,
-				json_string_value(json_object_get(answer, "remedy")), "%s",
-				json_string_value(json_object_get(answer, "error")) ?: "the watch ended");
+			r = print_error((int)field_int(answer, "code") ?: EXIT_FAILED,
+					field_string(answer, "remedy"), "%s",
+					field_string(answer, "error") ?: "the watch ended");
 			json_decref(answer);
 			return r;
 		}

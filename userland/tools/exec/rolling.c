@@ -14,6 +14,7 @@
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 
 #define POLL_US	     250000
@@ -55,30 +56,25 @@ static struct {
 
 #define for_each_node(n) for (struct node *n = rolling.nodes; n < rolling.nodes + rolling.n_nodes; n++)
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 static bool is(const struct node *n, const char *field)
 {
-	return json_is_true(json_object_get(n->row, field));
+	return field_true(n->row, field);
 }
 
 static const char *name_of(const struct node *n)
 {
-	return text_of(n->row, "node");
+	return field_text(n->row, "node");
 }
 
 /* The upper bits of an incarnation are derived from the boot ID. */
 static unsigned long long boot_of(const struct node *n)
 {
-	return strtoull(text_of(n->row, "incarnation"), NULL, 16) >> 16;
+	return strtoull(field_text(n->row, "incarnation"), NULL, 16) >> 16;
 }
 
 static bool is_up(const struct node *n)
 {
-	return !strcmp(text_of(n->row, "state"), "up") && !is(n, "away");
+	return !strcmp(field_text(n->row, "state"), "up") && !is(n, "away");
 }
 
 static bool reboot_pending(const struct node *n)
@@ -128,7 +124,7 @@ static int change(const char *cmd, json_t *args)
 	int err;
 
 	while (((err = netdclient_call(cmd, args, NULL, NULL, &answer)) < 0 ||
-		json_integer_value(json_object_get(answer, "code")) == EXIT_NO_QUORUM) &&
+		field_int(answer, "code") == EXIT_NO_QUORUM) &&
 	       monotonic_ms() < deadline_ms) {
 		json_decref(take_ptr(answer));
 		usleep(POLL_US);
@@ -167,7 +163,7 @@ static bool refresh(void)
 			json_object_set_new(n->row, "state", json_string("left"));
 		json_array_foreach(rows, i, row)
 		{
-			if (!strcmp(text_of(row, "node"), name_of(n)))
+			if (!strcmp(field_text(row, "node"), name_of(n)))
 				json_object_update(n->row, row);
 		}
 	}
@@ -215,7 +211,7 @@ static bool quorum_without(const struct node *down, bool plan)
 	{
 		bool available = is_up(n) && !reboot_pending(n) && (plan || !is(n, "suspect"));
 
-		if (strcmp(text_of(n->row, "role"), "voter"))
+		if (strcmp(field_text(n->row, "role"), "voter"))
 			continue;
 		voters++;
 		left += n != down &&
@@ -234,15 +230,16 @@ static bool may_reboot(const struct node *n)
 static bool status_passes(json_t *result, const char *node, bool warnings)
 {
 	json_t *status = json_array_get(result, 0), *p;
-	bool passes = !strcmp(text_of(status, "state"), "up") || problem("netd on %s is not ready", node);
+	bool passes = !strcmp(field_text(status, "state"), "up") || problem("netd on %s is not ready", node);
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
 	{
-		const char *severity = text_of(p, "severity");
+		const char *severity = field_text(p, "severity");
 
 		if (passes && (!strcmp(severity, "error") || (warnings && !strcmp(severity, "warning"))))
-			passes = problem("%s reports the %s \"%s\"", node, severity, text_of(p, "problem"));
+			passes =
+				problem("%s reports the %s \"%s\"", node, severity, field_text(p, "problem"));
 	}
 	json_decref(result);
 	return passes;
@@ -308,8 +305,8 @@ static void print_left_behind(const struct node *n)
 	size_t i;
 
 	json_array_foreach(json_object_get(n->drain, "stayed"), i, app)
-		print_error(EXIT_FAILED, text_of(app, "remedy"), "%s stays on %s: %s", text_of(app, "app"),
-			    name_of(n), text_of(app, "reason"));
+		print_error(EXIT_FAILED, field_text(app, "remedy"), "%s stays on %s: %s",
+			    field_text(app, "app"), name_of(n), field_text(app, "reason"));
 	if (rolling.netctl->json)
 		return;
 	json_array_foreach(json_object_get(n->drain, "idle"), i, app) fprintf(
@@ -471,8 +468,7 @@ static int maintain(struct node *n)
 /* An unfinished node comes first, so that only one node is out of service at a time. */
 static int rank(const struct node *n)
 {
-	return (is(n, "self") ? 2 : !is_unfinished(n)) << 16 |
-	       (int)json_integer_value(json_object_get(n->row, "id"));
+	return (is(n, "self") ? 2 : !is_unfinished(n)) << 16 | (int)field_int(n->row, "id");
 }
 
 static int compare_nodes(const void *a, const void *b)
@@ -492,9 +488,9 @@ static void load_nodes(json_t *rows, json_t *steps)
 
 		n->row = json_array_get(rows, (size_t)(n - rolling.nodes));
 		stored = json_object_get(steps, name_of(n));
-		sscanf(text_of(stored, "step"), "%llx %u %u %llx", &n->run, &n->step, &n->keep_drained,
+		sscanf(field_text(stored, "step"), "%llx %u %u %llx", &n->run, &n->step, &n->keep_drained,
 		       &n->boot);
-		n->drain_changed = json_is_true(json_object_get(stored, "drain_changed"));
+		n->drain_changed = field_true(stored, "drain_changed");
 		for (size_t i = 0; i < rolling.session->n; i++)
 			if (!strcmp(rolling.session->targets[i].node, name_of(n)))
 				n->target = &rolling.session->targets[i];
@@ -526,7 +522,7 @@ static void identify(const char *previous)
 	for_each_node(n)
 	{
 		unfinished |= n->target && !is_done(n);
-		self = is(n, "self") ? json_integer_value(json_object_get(n->row, "id")) : self;
+		self = is(n, "self") ? field_int(n->row, "id") : self;
 	}
 	if (!unfinished || sum != operation_sum() || rolling.options.from_start)
 		rolling.run = attempt;
@@ -590,12 +586,12 @@ static int begin(void)
 	if (r)
 		return r;
 	state = json_array_get(result, 0);
-	if (*text_of(state, "owner"))
-		return refuse_second(text_of(state, "owner"));
+	if (*field_text(state, "owner"))
+		return refuse_second(field_text(state, "owner"));
 	load_nodes(rows, json_object_get(state, "nodes"));
-	identify(text_of(state, "record"));
+	identify(field_text(state, "record"));
 	return check_plan()
-		       ?: change("rolling-put", json_pack("{ss ss}", "expect", text_of(state, "record"),
+		       ?: change("rolling-put", json_pack("{ss ss}", "expect", field_text(state, "record"),
 							  "record", rolling.record));
 }
 

@@ -12,6 +12,7 @@
 
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/version.h"
@@ -105,9 +106,8 @@ static int list(const char *group)
 		return EXIT_RSH;
 	json_array_foreach(nodes, i, o)
 	{
-		if (!strcmp(group, "all") || json_is_true(json_object_get(o, group)) ||
-		    !strcmp(group, json_string_value(json_object_get(o, "state")) ?: ""))
-			puts(json_string_value(json_object_get(o, "node")) ?: "");
+		if (!strcmp(group, "all") || field_true(o, group) || !strcmp(group, field_text(o, "state")))
+			puts(field_text(o, "node"));
 	}
 	json_decref(nodes);
 	return 0;

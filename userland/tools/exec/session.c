@@ -17,6 +17,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/exec/agent.h"
 
@@ -115,18 +116,13 @@ static void request_streams(void)
 	json_decref(request);
 }
 
-static const char *text_of(json_t *o, const char *field)
-{
-	return json_string_value(json_object_get(o, field)) ?: "";
-}
-
 static void on_stream(json_t *event)
 {
-	const char *error = text_of(event, "error");
+	const char *error = field_text(event, "error");
 	_close_ int fd = *error ? -1 : jsonline_take_fd(&netd);
 
 	for (struct target *t = session->targets; t < session->targets + session->n; t++) {
-		if (t->state != TARGET_WAITING || strcmp(t->node, text_of(event, "node")))
+		if (t->state != TARGET_WAITING || strcmp(t->node, field_text(event, "node")))
 			continue;
 		if (*error)
 			abandon(t, error);
@@ -145,7 +141,7 @@ static void read_netd(void)
 		if (json_object_get(line, "event"))
 			on_stream(json_object_get(line, "event"));
 		else
-			close_netd(text_of(line, "error"), text_of(line, "remedy"));
+			close_netd(field_text(line, "error"), field_text(line, "remedy"));
 		json_decref(line);
 	}
 	if (n <= 0 && n != -EAGAIN)

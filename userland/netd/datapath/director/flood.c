@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "flood_rules.h"
 #include "front_entries.h"
@@ -169,7 +170,7 @@ static void burst_begin(struct flood *f, struct ear *e, struct burst b)
 static struct ear *probe_for_request(struct netd *n, json_t *request, struct peer_call *call)
 {
 	struct flood *f = n->datapath ? n->datapath->flood : NULL;
-	json_int_t index = json_integer_value(json_object_get(request, "index"));
+	json_int_t index = field_int(request, "index");
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
@@ -180,7 +181,7 @@ static struct ear *probe_for_request(struct netd *n, json_t *request, struct pee
 
 static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	json_int_t frames = json_integer_value(json_object_get(request, "frames"));
+	json_int_t frames = field_int(request, "frames");
 	struct ear *e = probe_for_request(arg, request, call);
 	struct netd *n = arg;
 
@@ -337,7 +338,7 @@ static void on_echo_done(void *arg, int status, json_t *answer)
 
 	if (!put(f))
 		return;
-	f->round.echoed = (unsigned int)json_integer_value(json_object_get(answer, "sent"));
+	f->round.echoed = (unsigned int)field_int(answer, "sent");
 	query_counts(f);
 }
 

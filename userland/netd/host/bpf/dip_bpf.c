@@ -141,7 +141,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	err = dip__load(d->skel);
 	if (err)
 		return dip_bpf_fail(err, "cannot load the BPF programs");
-	d->embryos = dip_embryo_known();
+	d->pending_conns = dip_pending_known();
 	dip_half_open_load(d);
 	err = dip_mem_map(d, bpf_map__fd(d->skel->maps.bss_conf), bpf_map__fd(d->skel->maps.bss_ports),
 			  bpf_map__fd(d->skel->maps.bss_flows), again ? NULL : d->skel->bss_ports, false);

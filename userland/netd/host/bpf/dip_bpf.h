@@ -91,13 +91,13 @@ enum dip_link dip_bpf_link(const struct dip_bpf *d, enum dip_prog prog, int targ
 int dip_bpf_unpin(const char *pin_dir);
 
 /*
- * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_embryo_can()
- * returns true if the kernel supports this. dip_bpf_embryo_has() returns true until the peer's packet has
+ * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_pending_can()
+ * returns true if the kernel supports this. dip_bpf_pending_has() returns true until the peer's packet has
  * arrived.
  */
-bool dip_bpf_embryo_can(const struct dip_bpf *d);
-int dip_bpf_embryo_put(struct dip_bpf *d, const struct dip_embryo_key *k, const struct dip_embryo *e);
-void dip_bpf_embryo_del(struct dip_bpf *d, const struct dip_embryo_key *k);
+bool dip_bpf_pending_can(const struct dip_bpf *d);
+int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, const struct dip_pending_conn *e);
+void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k);
 struct half_open;
 typedef void dip_half_open_fn(void *arg, const struct half_open *h);
 /*
@@ -105,7 +105,7 @@ typedef void dip_half_open_fn(void *arg, const struct half_open *h);
  * 0 or -errno.
  */
 int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
-bool dip_bpf_embryo_has(const struct dip_bpf *d, const struct dip_embryo_key *k);
+bool dip_bpf_pending_has(const struct dip_bpf *d, const struct dip_pending_key *k);
 
 /*
  * Returns the reuseport selector for UDP ports (reuseport.h), valid as long as `d`, or NULL if the kernel

@@ -20,7 +20,7 @@ struct dip_bpf {
 	size_t flows_size;
 	char dir[PATH_MAX / 2];
 	bool clsact;
-	bool embryos;		     /* the kernel can recreate pending connections */
+	bool pending_conns;	     /* the kernel can recreate pending connections */
 	int half_open_fd;	     /* BPF iterator link that lists handshakes; -1 if unsupported */
 	struct reuseport *reuseport; /* NULL if unsupported or if the maps are not pinned */
 	/* another version's tables were pinned; its programs may still be running */
@@ -31,7 +31,7 @@ struct dip_bpf {
  * Returns true if the kernel lets BPF create request sockets. Slow, because it reads the kernel's entire
  * BTF.
  */
-bool dip_embryo_known(void);
+bool dip_pending_known(void);
 /* Sets d->half_open_fd. */
 void dip_half_open_load(struct dip_bpf *d);
 

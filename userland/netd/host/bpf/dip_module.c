@@ -60,20 +60,20 @@ static void put_maps(struct nlmsghdr *nlh, const struct dip *skel)
 		[SSI_DIP_A_STATS] = skel->maps.dip_stats,
 		[SSI_DIP_A_PORT_STATS] = skel->maps.dip_port_stats,
 		[SSI_DIP_A_ASKED] = skel->maps.dip_asked,
-		[SSI_DIP_A_EMBRYOS] = skel->maps.dip_embryos,
+		[SSI_DIP_A_PENDING] = skel->maps.dip_pending,
 		[SSI_DIP_A_EXPECTS] = skel->maps.bss,
 	};
 
 	for (int which = SSI_DIP_A_FIRST_MAP; which <= SSI_DIP_A_MAX; which++)
 		mnl_attr_put_u32(nlh, which, (uint32_t)bpf_map__fd(maps[which]));
-	mnl_attr_put_u32(nlh, SSI_DIP_A_EXPECTS_AT, offsetof(struct dip__bss, dip_embryos_any));
+	mnl_attr_put_u32(nlh, SSI_DIP_A_EXPECTS_AT, offsetof(struct dip__bss, dip_pending_any));
 }
 
 static int on_attach_reply(const struct nlmsghdr *nlh, void *arg)
 {
 	struct dip_bpf *d = arg;
 
-	d->embryos &= attr_of(nlh, SSI_DIP_A_EMBRYOS_BEGIN) != NULL;
+	d->pending_conns &= attr_of(nlh, SSI_DIP_A_PENDING_BEGIN) != NULL;
 	return MNL_CB_OK;
 }
 

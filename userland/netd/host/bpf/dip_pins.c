@@ -34,7 +34,7 @@ static bool map_is_table(const struct bpf_map *map)
 static bool map_is_pinned(const struct bpf_map *map)
 {
 	return (!bpf_map__is_internal(map) || map_is_table(map)) &&
-	       strcmp(bpf_map__name(map), "dip_embryos") != 0 &&
+	       strcmp(bpf_map__name(map), "dip_pending") != 0 &&
 	       strcmp(bpf_map__name(map), "dip_asked") != 0 &&
 	       strcmp(bpf_map__name(map), "dip_own_clients") != 0;
 }

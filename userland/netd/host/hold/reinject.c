@@ -148,7 +148,7 @@ static int send_segment(const struct giver *g, const struct queued *q, uint32_t 
 			size_t len, bool fin)
 {
 	struct packet p = {.data = data, .data_len = len};
-	bool times = q->agreed.flags & DIP_EMBRYO_TIMES;
+	bool times = q->agreed.flags & DIP_PENDING_TIMES;
 	uint32_t clock = htonl(q->clock);
 	struct tcphdr *th;
 	uint8_t *option;
@@ -181,9 +181,9 @@ static struct sockdiag_sock sock_of(const struct queued *q)
 				      .raddr = ipaddr_of(q->family, q->raddr)};
 }
 
-static struct dip_embryo_key key_of(const struct queued *q)
+static struct dip_pending_key key_of(const struct queued *q)
 {
-	struct dip_embryo_key k = {.rport = q->rport, .lport = q->lport, .family = q->family};
+	struct dip_pending_key k = {.rport = q->rport, .lport = q->lport, .family = q->family};
 
 	memcpy(&k.raddr, q->raddr, sizeof(q->raddr));
 	memcpy(&k.laddr, q->laddr, sizeof(q->laddr));
@@ -242,16 +242,16 @@ static int inject_data(const struct giver *g, const struct queued *q, const uint
 
 static int inject_connection(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
-	struct dip_embryo_key key = key_of(q);
+	struct dip_pending_key key = key_of(q);
 	struct sockdiag_sock s = sock_of(q);
 	uint64_t bytes;
-	int err = q->agreed.mss ? dip_bpf_embryo_put(g->bpf, &key, &q->agreed) : -EINVAL;
+	int err = q->agreed.mss ? dip_bpf_pending_put(g->bpf, &key, &q->agreed) : -EINVAL;
 
 	for (int i = 0; i < TRIES && !err && bytes_received(g, q) < 0; i++)
 		err = send_segment(g, q, 0, NULL, 0, false);
 	if (!err)
 		err = inject_data(g, q, data);
-	dip_bpf_embryo_del(g->bpf, &key);
+	dip_bpf_pending_del(g->bpf, &key);
 	if (err && sockdiag_received(g->diag, &s, &bytes) == 0)
 		sockdiag_destroy(g->diag, &s);
 	return err;
@@ -267,16 +267,16 @@ static size_t synack_options(const struct queued *q, uint8_t opt[40])
 
 	memcpy(opt, (const uint8_t[]){2, 4}, 2);
 	memcpy(opt + 2, &mss, sizeof(mss));
-	if (q->agreed.flags & DIP_EMBRYO_SACK) {
+	if (q->agreed.flags & DIP_PENDING_SACK) {
 		memcpy(opt + n, (const uint8_t[]){1, 1, 4, 2}, 4);
 		n += 4;
 	}
-	if (q->agreed.flags & DIP_EMBRYO_TIMES) {
+	if (q->agreed.flags & DIP_PENDING_TIMES) {
 		memcpy(opt + n, (const uint8_t[]){1, 1, 8, 10}, 4);
 		memcpy(opt + n + 4, times, sizeof(times));
 		n += 12;
 	}
-	if (q->agreed.flags & DIP_EMBRYO_WSCALE) {
+	if (q->agreed.flags & DIP_PENDING_WSCALE) {
 		memcpy(opt + n, (const uint8_t[]){1, 3, 3, q->agreed.rcv_wscale}, 4);
 		n += 4;
 	}
@@ -297,7 +297,7 @@ static void push_synack(struct packet *p, const struct queued *back)
 	th->ack_seq = htonl(back->agreed.rcv_isn + 1);
 	th->doff = (uint16_t)(p->len / 4);
 	th->syn = th->ack = 1;
-	th->res2 = back->agreed.flags & DIP_EMBRYO_ECN ? 1 : 0; /* ECE */
+	th->res2 = back->agreed.flags & DIP_PENDING_ECN ? 1 : 0; /* ECE */
 	th->window = htons(0xffff);
 	th->check = checksum(p, back, IPPROTO_TCP);
 }

@@ -20,12 +20,6 @@ struct reader {
 	void *arg;
 };
 
-static void close_dir(DIR **d)
-{
-	if (*d)
-		closedir(*d);
-}
-
 static DIR *open_dir(int at, const char *name)
 {
 	_close_ int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -62,7 +56,7 @@ static bool read_link(const struct reader *r, int dir, const char *name)
 
 static bool read_links(const struct reader *r, int process, const char *name)
 {
-	_cleanup_(close_dir) DIR *d = open_dir(process, name);
+	_closedir_ DIR *d = open_dir(process, name);
 	struct dirent *e;
 	bool known = true;
 
@@ -80,7 +74,7 @@ static bool read_links(const struct reader *r, int process, const char *name)
 static int open_process(int proc, const char *pid)
 {
 	char tasks[NAME_MAX + 8], c;
-	_cleanup_(close_dir) DIR *d = NULL;
+	_closedir_ DIR *d = NULL;
 	struct dirent *e;
 
 	snprintf(tasks, sizeof(tasks), "%s/task", pid);
@@ -110,7 +104,7 @@ bool file_users_each(file_users_fn *fn, void *arg)
 {
 	_low_priority_ struct low_priority behind = low_priority_begin();
 	const struct reader r = {.fn = fn, .arg = arg};
-	_cleanup_(close_dir) DIR *d = open_dir(AT_FDCWD, "/proc");
+	_closedir_ DIR *d = open_dir(AT_FDCWD, "/proc");
 	struct dirent *e;
 	bool known = d;
 

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_groups.h"
 #include "move_data.h"
@@ -105,7 +106,7 @@ static void check_address(json_t *refusals, const char *text)
  */
 static void check_service(json_t *refusals, const char *where, json_t *service)
 {
-	const char *taker = json_string_value(json_object_get(service, "taker"));
+	const char *taker = field_string(service, "taker");
 	char reason[256];
 
 	if (service_taken(where))
@@ -120,7 +121,7 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 /* Processes and files store the UID, not the user name, so the UID must match. */
 static void check_user(json_t *refusals, const char *name, json_t *user)
 {
-	json_int_t uid = json_integer_value(json_object_get(user, "uid"));
+	json_int_t uid = field_int(user, "uid");
 	struct passwd pw, *there = NULL;
 	char buf[4096], reason[256];
 
@@ -216,7 +217,7 @@ void move_omit_init(json_t *files)
 
 bool move_follows_data(json_t *desc)
 {
-	const char *node = json_string_value(json_object_get(desc, "data_node"));
+	const char *node = field_string(desc, "data_node");
 
 	return node && *node;
 }
@@ -237,8 +238,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
 		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
 		job->data_there = move_follows_data(needs->desc);
-		snprintf(job->app, sizeof(job->app), "%s",
-			 json_string_value(json_object_get(needs->desc, "name")) ?: "");
+		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
 		job->refusals = json_array();
 		job->notes = json_array();
@@ -262,10 +262,10 @@ json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 	static const char *const verbs[] = {
 		[FOR_MIGRATION] = "migrated", [FOR_CHECKPOINT] = "checkpointed", [FOR_RESTORE] = "restored"};
 	json_t *r = json_array_get(refusals, 0);
-	const char *reason = json_string_value(json_object_get(r, "reason")) ?: "?";
-	const char *path = json_string_value(json_object_get(r, "path")) ?: "";
-	int pid = (int)json_integer_value(json_object_get(r, "pid"));
-	int fd = (int)json_integer_value(json_object_get(r, "fd"));
+	const char *reason = field_string(r, "reason") ?: "?";
+	const char *path = field_text(r, "path");
+	int pid = (int)field_int(r, "pid");
+	int fd = (int)field_int(r, "fd");
 	size_t more = json_array_size(refusals) - 1;
 	char what[PATH_MAX + 64] = "", rest[64] = "";
 
@@ -276,8 +276,8 @@ json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 	if (more)
 		snprintf(rest, sizeof(rest), " (and %zu more%s)", more,
 			 purpose == FOR_MIGRATION ? ": --dry-run lists them" : "");
-	r = answer_error(json_string_value(json_object_get(r, "remedy")), "cannot be %s: %.300s%s%s",
-			 verbs[purpose], what, reason, rest);
+	r = answer_error(field_string(r, "remedy"), "cannot be %s: %.300s%s%s", verbs[purpose], what, reason,
+			 rest);
 	json_object_set(r, "refusals", refusals);
 	return r;
 }

@@ -21,6 +21,7 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/owner.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/safe_path.h"
@@ -68,8 +69,8 @@ static bool can_be_made(json_t *files, const char *path, json_t *file)
  */
 static void remedy_written(const char *path, json_t *file, char *remedy, size_t size)
 {
-	const char *known = json_string_value(json_object_get(file, "remedy"));
-	json_int_t cwd = json_integer_value(json_object_get(file, "cwd"));
+	const char *known = field_string(file, "remedy");
+	json_int_t cwd = field_int(file, "cwd");
 	char dir[PATH_MAX];
 
 	dir_of(path, dir);
@@ -92,7 +93,7 @@ static void refuse_file(json_t *refusals, const char *path, json_t *file, const 
 		"install the same packages on both nodes; put files that the application writes on "
 		"shared storage, or pass their directory to ssi-run --data";
 
-	if (json_is_true(json_object_get(file, "grows")) && json_array_size(refusals) < MOVE_REFUSALS_MAX)
+	if (field_true(file, "grows") && json_array_size(refusals) < MOVE_REFUSALS_MAX)
 		remedy_written(path, file, remedy, sizeof(remedy));
 	move_refuse(refusals, path, remedy, reason);
 }
@@ -100,8 +101,7 @@ static void refuse_file(json_t *refusals, const char *path, json_t *file, const 
 /* CRIU opens the file as root, without a permission check, so the owner must match. */
 static void check_owner(json_t *refusals, const char *path, json_t *file, const struct stat *st)
 {
-	bool own = json_is_true(json_object_get(file, "own")),
-	     grows = json_is_true(json_object_get(file, "grows"));
+	bool own = field_true(file, "own"), grows = field_true(file, "grows");
 	json_int_t uid, gid;
 	char reason[128];
 
@@ -125,8 +125,8 @@ static void check_owner(json_t *refusals, const char *path, json_t *file, const 
  */
 static bool is_same_file(json_t *file, const struct stat *st)
 {
-	json_int_t inode = json_integer_value(json_object_get(file, "inode"));
-	json_int_t written = json_integer_value(json_object_get(file, "written"));
+	json_int_t inode = field_int(file, "inode");
+	json_int_t written = field_int(file, "written");
 	json_int_t here = (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
 
 	return inode == (json_int_t)st->st_ino ? here >= written : here == written || !written;
@@ -152,7 +152,7 @@ static bool is_taken(const char *path, json_t *file)
 	const char *text = json_string_value(json_array_get(log, 3));
 
 	if (made)
-		return !json_is_true(json_object_get(made, "numbered"));
+		return !field_true(made, "numbered");
 	return text && !mark_is_free(path, text);
 }
 
@@ -163,7 +163,7 @@ static bool is_taken(const char *path, json_t *file)
  */
 static bool is_own_runtime_file(const char *app, const char *path, json_t *file, const struct stat *st)
 {
-	uint64_t inode = (uint64_t)json_integer_value(json_object_get(file, "inode"));
+	uint64_t inode = (uint64_t)field_int(file, "inode");
 	struct made_mark m;
 
 	if (!json_object_get(file, "made"))
@@ -178,8 +178,7 @@ void move_check_closed(json_t *notes, const char *app, const char *path, json_t 
 {
 	struct stat st;
 
-	if (lstat(path, &st) < 0 || made_app_is(path, app) ||
-	    (!st.st_size && !json_integer_value(json_object_get(file, "size"))))
+	if (lstat(path, &st) < 0 || made_app_is(path, app) || (!st.st_size && !field_int(file, "size")))
 		return;
 	move_refuse(notes, path, "remove the file on the target node if it is not needed",
 		    "another program's file has this name on the target node; if its content differs, the "
@@ -197,8 +196,8 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 static void check_existing_file(json_t *refusals, const char *app, const char *path, json_t *file,
 				const struct stat *st)
 {
-	json_int_t size = json_integer_value(json_object_get(file, "size"));
-	bool grows = json_is_true(json_object_get(file, "grows"));
+	json_int_t size = field_int(file, "size");
+	bool grows = field_true(file, "grows");
 	char reason[160], remedy[PATH_MAX + 160];
 
 	if (size < 0 ? !S_ISDIR(st->st_mode) : !S_ISREG(st->st_mode)) {
@@ -209,7 +208,7 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 		remedy_remove(path, remedy, sizeof(remedy));
 		move_refuse(refusals, path, remedy,
 			    "another program's file has this name on the target node");
-	} else if (json_is_true(json_object_get(json_object_get(file, "made"), "numbered"))) {
+	} else if (field_true(json_object_get(file, "made"), "numbered")) {
 		return;
 	} else if (size >= 0 && (grows ? st->st_size < size : st->st_size != size)) {
 		snprintf(reason, sizeof(reason), "the file differs on the target node: %lld bytes, not %lld",
@@ -252,10 +251,9 @@ void move_check_content(json_t *refusals, json_t *notes, const char *path, json_
 	struct stat st;
 
 	if (!json_object_get(file, "digest") || stat(path, &st) < 0 ||
-	    st.st_size != json_integer_value(json_object_get(file, "size")) ||
-	    !move_contents_differ(path, file, &st))
+	    st.st_size != field_int(file, "size") || !move_contents_differ(path, file, &st))
 		return;
-	if (json_is_true(json_object_get(file, "elf")))
+	if (field_true(file, "elf"))
 		move_refuse(refusals, path, "copy the file that the application uses to the target node",
 			    "this executable or library differs on the target node");
 	else
@@ -348,7 +346,7 @@ static bool is_proxied_socket(const char *app, int above, const char *last)
  */
 static void check_socket(json_t *refusals, const char *app, const char *path, json_t *socket)
 {
-	uid_t uid = (uid_t)json_integer_value(json_object_get(socket, "uid"));
+	uid_t uid = (uid_t)field_int(socket, "uid");
 	char remedy[PATH_MAX + 64];
 	const char *last;
 	_close_ int above = open_parent(path, &last, uid);
@@ -386,7 +384,7 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 		n++;
 	if (unix_abstract_taken(*key - '0', name, n) &&
 	    !(streams_name(&held, text, n + 1) && streams_holds(app, 0, &held)))
-		move_refuse(refusals, json_string_value(json_object_get(socket, "name")) ?: "@",
+		move_refuse(refusals, field_string(socket, "name") ?: "@",
 			    "stop that program, or have one of the two listen elsewhere",
 			    "another program's socket has this name on the target node");
 }

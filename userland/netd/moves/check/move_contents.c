@@ -9,16 +9,12 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 /* The digests must fit into the request. Data files can be huge, so their total size is limited too. */
 #define ELF_FILES_MAX  384
 #define DATA_FILES_MAX 64
 #define DATA_BYTES_MAX (64 << 20)
-
-static json_int_t number(json_t *file, const char *field)
-{
-	return json_integer_value(json_object_get(file, field));
-}
 
 json_t *move_contents_select(json_t *files)
 {
@@ -27,9 +23,8 @@ json_t *move_contents_select(json_t *files)
 
 	json_object_foreach(files, path, file)
 	{
-		if (*path == '/' && number(file, "size") > 0 &&
-		    !json_is_true(json_object_get(file, "grows")) && !json_object_get(file, "log") &&
-		    !json_object_get(file, "made"))
+		if (*path == '/' && field_int(file, "size") > 0 && !field_true(file, "grows") &&
+		    !json_object_get(file, "log") && !json_object_get(file, "made"))
 			json_object_set_new(selected, path, json_deep_copy(file));
 	}
 	return selected;
@@ -75,11 +70,11 @@ static bool take_from(struct budget *left, bool elf, json_int_t size)
 
 static bool add_digest(const char *path, json_t *file, struct budget *left)
 {
-	_close_ int fd = open_regular(path, (ino_t)number(file, "inode"));
+	_close_ int fd = open_regular(path, (ino_t)field_int(file, "inode"));
 	bool elf = fd >= 0 && is_elf(fd);
 	char digest[DIGEST_SIZE];
 
-	if (fd < 0 || !take_from(left, elf, number(file, "size")) || digest_of(fd, digest) < 0)
+	if (fd < 0 || !take_from(left, elf, field_int(file, "size")) || digest_of(fd, digest) < 0)
 		return false;
 	json_object_set_new(file, "digest", json_string(digest));
 	json_object_set_new(file, "elf", json_boolean(elf));
@@ -108,20 +103,21 @@ uint64_t move_contents_bytes(json_t *selected)
 	const char *path;
 	json_t *file;
 
-	json_object_foreach(selected, path, file) bytes += (uint64_t)number(file, "size");
+	json_object_foreach(selected, path, file) bytes += (uint64_t)field_int(file, "size");
 	return bytes;
 }
 
 /* On shared storage, the inode and the modification time already identify the file. */
 static bool is_same_inode(json_t *file, const struct stat *st)
 {
-	return number(file, "inode") == (json_int_t)st->st_ino &&
-	       number(file, "written") == (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
+	return field_int(file, "inode") == (json_int_t)st->st_ino &&
+	       field_int(file, "written") ==
+		       (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
 }
 
 bool move_contents_differ(const char *path, json_t *file, const struct stat *st)
 {
-	const char *digest = json_string_value(json_object_get(file, "digest"));
+	const char *digest = field_string(file, "digest");
 	_close_ int fd = digest && !is_same_inode(file, st) ? open_regular(path, st->st_ino) : -1;
 	char here[DIGEST_SIZE];
 

@@ -17,6 +17,7 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/json_fields.h"
 
 #define MB	       (1 << 20)
 #define STAGING_INODES 2 /* DIR.netssi and the mark of the swap */
@@ -227,7 +228,7 @@ static void check_linked_directories(json_t *refusals, json_t *files)
 			continue;
 		snprintf(reason, sizeof(reason),
 			 "the symbolic link %s leads to this directory, which is missing on the target node",
-			 json_string_value(json_object_get(entry, "link")) ?: "?");
+			 field_string(entry, "link") ?: "?");
 		move_refuse(refusals, key + 1,
 			    "also pass it to ssi-run --data, or provide it on the target node", reason);
 	}

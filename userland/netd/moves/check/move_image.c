@@ -11,6 +11,7 @@
 #include "move_check.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/paths.h"
 #include "userland/lib/image/root.h"
 
@@ -71,12 +72,11 @@ static const char *missing_feature(json_t *hello, json_t *answer)
 {
 	json_t *image = json_object_get(hello, "image");
 
-	if (image && !json_is_true(json_object_get(answer, "images")))
+	if (image && !field_true(answer, "images"))
 		return "run container images";
-	if (json_integer_value(json_object_get(image, "layout")) >
-	    json_integer_value(json_object_get(answer, "image_layout")))
+	if (field_int(image, "layout") > field_int(answer, "image_layout"))
 		return "run a container image that a newer release has started";
-	if (json_object_get(hello, "hostname") && !json_is_true(json_object_get(answer, "hostnames")))
+	if (json_object_get(hello, "hostname") && !field_true(answer, "hostnames"))
 		return "keep the host name that --hostname has set";
 	return NULL;
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "move_check.h"
+#include "userland/lib/util/json_fields.h"
 
 /* Returns -1 if the kernel has no such limit. */
 static long long read_sysctl(const char *name)
@@ -30,7 +31,7 @@ static long long read_sysctl(const char *name)
 
 void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 {
-	long long least = json_integer_value(json_object_get(need, "least")), limit = read_sysctl(name);
+	long long least = field_int(need, "least"), limit = read_sysctl(name);
 	char reason[128], remedy[192];
 
 	if (limit < 0 || limit >= least)
@@ -43,10 +44,10 @@ void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 
 void move_check_exists(json_t *refusals, const char *path, json_t *need)
 {
-	ino_t inode = (ino_t)json_integer_value(json_object_get(need, "inode"));
+	ino_t inode = (ino_t)field_int(need, "inode");
 	struct stat st;
 
 	if (stat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
-		move_refuse(refusals, path, json_string_value(json_object_get(need, "remedy")) ?: "create it",
-			    json_string_value(json_object_get(need, "reason")) ?: "this path is missing");
+		move_refuse(refusals, path, field_string(need, "remedy") ?: "create it",
+			    field_string(need, "reason") ?: "this path is missing");
 }

@@ -7,6 +7,7 @@
 
 #include "move_check.h"
 #include "userland/lib/appfiles/file_lock.h"
+#include "userland/lib/util/json_fields.h"
 
 /* True if one of the locks conflicts with an existing lock. */
 static bool lock_conflicts(const char *path, json_t *locks)
@@ -37,7 +38,7 @@ const char *move_locks_refuse(const char *path, json_t *file, const char **remed
 	if (!lock_conflicts(path, json_object_get(file, "locks")))
 		return NULL;
 	same = !json_object_get(file, "ended") && stat(path, &st) == 0 &&
-	       json_integer_value(json_object_get(file, "inode")) == (json_int_t)st.st_ino;
+	       field_int(file, "inode") == (json_int_t)st.st_ino;
 	*remedy = same ? "keep the file in a node-local place, such as /run, /tmp or an ssi-run --data "
 			 "directory; or have the application release the lock, and try again"
 		       : "stop the program that holds the lock on the target node";

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Notes about CPU affinity and memory policies that the target cannot fulfil. See move_placement.h. */
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/check/move_placement.h"
 
 #include <stdbool.h>
@@ -81,13 +82,13 @@ static void check_old_target(json_t *refusals, json_t *notes, const char *protec
 
 void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online)
 {
-	if (json_is_true(json_object_get(used, "unix_peers")) && !json_object_get(online, "unix_peers"))
+	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
 		add_entry(notes,
 			  json_string("the target node runs an earlier release, on which SO_PEERCRED of the "
 				      "program's UNIX sockets reports user root"),
 			  "upgrade that node first if the program checks the credentials of its peers");
 	if (!online) {
-		check_old_target(refusals, notes, json_string_value(json_object_get(used, "protection")));
+		check_old_target(refusals, notes, field_string(used, "protection"));
 		return;
 	}
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");

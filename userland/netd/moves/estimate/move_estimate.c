@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node_speed.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_converge.h"
 #include "userland/netd/moves/move_source.h"
@@ -30,7 +31,7 @@ json_t *move_estimate_speed(struct netd *n)
 
 static uint64_t count(json_t *o, const char *field)
 {
-	json_int_t n = json_integer_value(json_object_get(o, field));
+	json_int_t n = field_int(o, field);
 
 	return n > 0 ? (uint64_t)n : 0;
 }
@@ -38,7 +39,7 @@ static uint64_t count(json_t *o, const char *field)
 void move_estimate_begin(struct move_source *s, json_t *speed)
 {
 	struct downtime_nodes *both = &s->estimate.nodes;
-	double slowness = json_number_value(json_object_get(speed, "slowness"));
+	double slowness = field_number(speed, "slowness");
 	unsigned int mbit = (unsigned int)count(speed, "link_mbit");
 
 	*both = own_speed(s->netd);
@@ -69,7 +70,7 @@ static struct downtime_work work_of(const struct move_source *s, json_t *size)
 		.memory = frozen,
 		.copied_memory = s->memory - frozen,
 		.connections = count(size, "connections"),
-		.fast_path = json_is_true(json_object_get(s->checked, "fastpath")) &&
+		.fast_path = field_true(s->checked, "fastpath") &&
 			     strcmp(s->netd->conf.connections, "criu") != 0,
 		.descriptors = count(size, "descriptors"),
 		.data_files = count(size, "data_files"),

@@ -14,6 +14,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/moves/check/move_contents.h"
@@ -39,12 +40,9 @@ static json_t *read_only_files(json_t *seen)
 
 	json_object_foreach(seen, name, file)
 	{
-		if (*name == '/' && !json_is_true(json_object_get(file, "grows")) &&
-		    !json_object_get(file, "log") && !json_object_get(file, "made") &&
-		    !json_object_get(file, "mounted"))
-			json_array_append_new(list,
-					      json_pack("[sI]", name,
-							json_integer_value(json_object_get(file, "inode"))));
+		if (*name == '/' && !field_true(file, "grows") && !json_object_get(file, "log") &&
+		    !json_object_get(file, "made") && !json_object_get(file, "mounted"))
+			json_array_append_new(list, json_pack("[sI]", name, field_int(file, "inode")));
 	}
 	return list;
 }
@@ -182,8 +180,7 @@ void move_program_answered(struct move_program *p, json_t *answer)
 	json_t *there = json_object_get(answer, "there"), *send = json_object_get(answer, "send"), *which;
 	size_t i;
 
-	snprintf(p->release, sizeof(p->release), "%s",
-		 json_string_value(json_object_get(answer, "release")) ?: "");
+	snprintf(p->release, sizeof(p->release), "%s", field_text(answer, "release"));
 	if (json_array_size(there) != p->files.n || json_array_size(send) > p->files.n)
 		return;
 	p->there = json_incref(there);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_program.h"
@@ -61,7 +62,7 @@ static json_t *locate_file(const char *path, const char *digest, uint64_t size, 
  */
 static void drop_from_checks(json_t *files, const char *name)
 {
-	if (!json_is_true(json_object_get(json_object_get(files, name), "grows")))
+	if (!field_true(json_object_get(files, name), "grows"))
 		json_object_del(files, name);
 }
 

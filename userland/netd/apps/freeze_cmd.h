@@ -3,8 +3,8 @@
  * The `freeze` and `thaw` commands, which suspend and resume an application in place. The supervisor does
  * the work; the `apps` table only records the state (APP_FROZEN).
  */
-#ifndef SSI_FREEZE_H
-#define SSI_FREEZE_H
+#ifndef SSI_FREEZE_CMD_H
+#define SSI_FREEZE_CMD_H
 
 struct netd;
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -43,13 +44,14 @@ static bool dump(void *arg)
 	json_t *request = checkpoint_request(c, "dump");
 
 	checkpoint_set_state(c, CHECKPOINT_WRITES);
-	c->pause = pause_begin(c->netd, c->app, PAUSE_CHECKPOINT, c->images, on_pause_timeout, c);
-	pause_until(c->pause, supervisor_said(checkpoint_supervisor(c))->data ? DATA_MAX : 0,
-		    "CRIU has dumped the application to %s", c->dir);
+	c->pause = freeze_watch_begin(c->netd, c->app, FREEZE_FOR_CHECKPOINT, c->images, on_pause_timeout, c);
+	freeze_watch_until(c->pause, supervisor_status(checkpoint_supervisor(c))->data ? DATA_MAX : 0,
+			   "CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
 	json_object_set(request, "fastpath", keeps ? json_object_get(c->checked, "fastpath") : NULL);
-	json_object_set_new(request, "queues", json_boolean(keeps && datapath_embryos(c->netd->datapath)));
+	json_object_set_new(request, "queues",
+			    json_boolean(keeps && datapath_pending_conns(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
 	c->since_ms = datapath_unix_ms();
 	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
@@ -92,10 +94,9 @@ static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
 	uname(&u);
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
 		      member_self_name(c->netd->member), "time_ms",
-		      (json_int_t)json_integer_value(json_object_get(dumped, "frozen_at_ms")), "kernel",
-		      u.release, "desc", build_description(checkpoint_supervisor(c)), "cpu",
-		      json_object_get(c->checked, "cpu"), "files",
-		      files ? json_incref(files) : json_object());
+		      (json_int_t)field_int(dumped, "frozen_at_ms"), "kernel", u.release, "desc",
+		      build_description(checkpoint_supervisor(c)), "cpu", json_object_get(c->checked, "cpu"),
+		      "files", files ? json_incref(files) : json_object());
 	if (c->then == THEN_KEEPS)
 		json_object_set_new(o, "kept",
 				    json_pack("{sI si si}", "since_ms", (json_int_t)c->since_ms, "seconds",
@@ -114,7 +115,7 @@ static bool dumped(void *arg, json_t *answer)
 			-ENOTSUP, NULL);
 		return false;
 	}
-	c->bytes += json_integer_value(json_object_get(answer, "bytes"));
+	c->bytes += field_int(answer, "bytes");
 	move_check_add_notes(c->checked, answer);
 	c->about = build_manifest_info(c, answer);
 	return true;
@@ -132,7 +133,7 @@ const struct step checkpoint_dump = {.begin = dump, .done = dumped, .what = "can
 static bool request_thaw(struct checkpoint *c, bool keep)
 {
 	checkpoint_set_state(c, CHECKPOINT_THAWS);
-	pause_until(c->pause, 0, "the supervisor resumes the application");
+	freeze_watch_until(c->pause, 0, "the supervisor resumes the application");
 	return steps_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep), MOVE_BULK_MS);
 }
 
@@ -141,7 +142,7 @@ static bool on_app_running(void *arg, json_t *answer)
 	struct checkpoint *c = arg;
 
 	(void)answer;
-	pause_set_kind(c->pause, PAUSE_NONE);
+	freeze_watch_set_kind(c->pause, FREEZE_NONE);
 	c->frozen_ms = frozen_ms(c);
 	return true;
 }
@@ -205,8 +206,8 @@ static bool seal(void *arg)
 	char to[CHECKPOINT_DIR_MAX + 16];
 
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
-	pause_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * PAUSE_DISK,
-		    "the checkpoint is synced to disk");
+	freeze_watch_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * FREEZE_DISK_FACTOR,
+			   "the checkpoint is synced to disk");
 	return steps_supervisor(&c->steps,
 				json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about,
 					  "versions", c->versions),
@@ -219,7 +220,7 @@ static bool sealed(void *arg, json_t *answer)
 	json_t *number = json_object_get(answer, "number");
 
 	checkpoint_set_state(c, CHECKPOINT_SEALED);
-	c->bytes = json_integer_value(json_object_get(answer, "bytes")) + (json_int_t)c->copied;
+	c->bytes = field_int(answer, "bytes") + (json_int_t)c->copied;
 	if (number)
 		c->number = (unsigned int)json_integer_value(number);
 	snprintf(c->images, sizeof(c->images), "%s/%u", c->dir, c->number);
@@ -242,7 +243,7 @@ static bool notify_origin(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct member *m = c->netd->member;
-	const char *name = supervisor_said(checkpoint_supervisor(c))->origin;
+	const char *name = supervisor_status(checkpoint_supervisor(c))->origin;
 	uint32_t origin = *name ? member_find(m, name) : 0;
 
 	if (checkpoint_leaves_running(c->then) || !origin || origin == member_self(m) ||

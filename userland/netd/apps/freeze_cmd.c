@@ -3,7 +3,7 @@
  * The `freeze` and `thaw` commands. They are forwarded to the application's node, which instructs the
  * supervisor and then updates the `apps` table.
  */
-#include "freeze.h"
+#include "freeze_cmd.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * PID 1 must keep serving requests. Their sockets stay active in the kernel: TCP acknowledges data until
  * the buffers are full.
  */
-#include "userland/run/migrate/freeze.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 
 #include <errno.h>
 #include <signal.h>

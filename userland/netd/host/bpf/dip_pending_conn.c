@@ -11,10 +11,10 @@
 
 static int map_of(const struct dip_bpf *d)
 {
-	return bpf_map__fd(d->skel->maps.dip_embryos);
+	return bpf_map__fd(d->skel->maps.dip_pending);
 }
 
-bool dip_embryo_known(void)
+bool dip_pending_known(void)
 {
 	struct btf *btf = btf__load_vmlinux_btf();
 	bool known = btf && btf__find_by_name_kind(btf, REQSK_KFUNC, BTF_KIND_FUNC) > 0;
@@ -33,32 +33,32 @@ int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 	return handshakes_each(d->half_open_fd, fn, arg);
 }
 
-bool dip_bpf_embryo_can(const struct dip_bpf *d)
+bool dip_bpf_pending_can(const struct dip_bpf *d)
 {
-	return d->embryos && handshakes_cookies_on();
+	return d->pending_conns && handshakes_cookies_on();
 }
 
-int dip_bpf_embryo_put(struct dip_bpf *d, const struct dip_embryo_key *k, const struct dip_embryo *e)
+int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, const struct dip_pending_conn *e)
 {
 	int err = bpf_map_update_elem(map_of(d), k, e, BPF_ANY);
 
 	if (!err)
-		d->skel->bss->dip_embryos_any = 1;
+		d->skel->bss->dip_pending_any = 1;
 	return err;
 }
 
-void dip_bpf_embryo_del(struct dip_bpf *d, const struct dip_embryo_key *k)
+void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k)
 {
-	struct dip_embryo_key next;
+	struct dip_pending_key next;
 
 	bpf_map_delete_elem(map_of(d), k);
 	if (bpf_map_get_next_key(map_of(d), NULL, &next))
-		d->skel->bss->dip_embryos_any = 0;
+		d->skel->bss->dip_pending_any = 0;
 }
 
-bool dip_bpf_embryo_has(const struct dip_bpf *d, const struct dip_embryo_key *k)
+bool dip_bpf_pending_has(const struct dip_bpf *d, const struct dip_pending_key *k)
 {
-	struct dip_embryo e;
+	struct dip_pending_conn e;
 
 	return !bpf_map_lookup_elem(map_of(d), k, &e);
 }

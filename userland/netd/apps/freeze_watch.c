@@ -4,7 +4,7 @@
  * the image directory. That directory may be on a hung disk, so a dedicated thread polls it. The libuv pool
  * is not used because the Raft log depends on it.
  */
-#include "pause.h"
+#include "freeze_watch.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -40,12 +40,12 @@ struct look {
 	char dir[];
 };
 
-struct pause {
-	struct pause *next;
+struct freeze_watch {
+	struct freeze_watch *next;
 	struct netd *netd;
 	uv_timer_t timer;
 	char app[APP_NAME_MAX];
-	enum pause_for what;
+	enum freeze_for what;
 	uint64_t since_ms, ticked_ms; /* event loop time */
 	uint64_t waited_ms;	      /* time since the last progress */
 	uint64_t extra_ms;	      /* extra time for the data to restore */
@@ -53,11 +53,11 @@ struct pause {
 	struct look *look; /* NULL until the first tick, or without a thread */
 	char *images;
 	char until[200];
-	pause_timeout_fn *over; /* NULL once called or disabled */
+	freeze_watch_timeout_fn *over; /* NULL once called or disabled */
 	void *arg;
 };
 
-static struct pause *pauses;
+static struct freeze_watch *pauses;
 
 /* ---- polling the size of the images ---- */
 
@@ -112,20 +112,20 @@ static struct look *start_image_poller(const char *dir)
 
 /* ---- one pause ---- */
 
-unsigned int pause_limit_ms(struct netd *n)
+unsigned int freeze_watch_limit_ms(struct netd *n)
 {
 	return member_setting_uint(n->member, "pause_ms");
 }
 
-static uint64_t limit_ms(const struct pause *p)
+static uint64_t limit_ms(const struct freeze_watch *p)
 {
-	return pause_limit_ms(p->netd) + p->extra_ms;
+	return freeze_watch_limit_ms(p->netd) + p->extra_ms;
 }
 
 static void tick(uv_timer_t *t)
 {
-	struct pause *p = t->data;
-	pause_timeout_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
+	struct freeze_watch *p = t->data;
+	freeze_watch_timeout_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
 	uint64_t now = uv_now(p->netd->loop), ms = now - p->ticked_ms;
 	unsigned long long bytes;
 	char why[sizeof(p->until) + 64];
@@ -139,18 +139,18 @@ static void tick(uv_timer_t *t)
 	if (!over || p->waited_ms < limit_ms(p))
 		return;
 	snprintf(why, sizeof(why),
-		 p->what == PAUSE_NONE ? "timed out after %.0f s, waiting until %s"
-				       : "frozen for %.0f s without progress, waiting until %s",
+		 p->what == FREEZE_NONE ? "timed out after %.0f s, waiting until %s"
+					: "frozen for %.0f s without progress, waiting until %s",
 		 (double)p->waited_ms / 1000, p->until);
 	p->over = NULL;
 	log_warn("%s: %s", p->app, why);
 	over(p->arg, why);
 }
 
-struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, const char *images,
-			  pause_timeout_fn *over, void *arg)
+struct freeze_watch *freeze_watch_begin(struct netd *n, const char *app, enum freeze_for what,
+					const char *images, freeze_watch_timeout_fn *over, void *arg)
 {
-	struct pause *p = calloc(1, sizeof(*p));
+	struct freeze_watch *p = calloc(1, sizeof(*p));
 
 	if (!p)
 		return NULL;
@@ -171,14 +171,14 @@ struct pause *pause_begin(struct netd *n, const char *app, enum pause_for what, 
 }
 
 /* Set the next awaited condition and restart the timeout. */
-static void wait_for(struct pause *p, uint64_t bytes, const char *fmt, va_list ap)
+static void wait_for(struct freeze_watch *p, uint64_t bytes, const char *fmt, va_list ap)
 {
 	vsnprintf(p->until, sizeof(p->until), fmt, ap);
 	p->extra_ms = bytes / RESTORED_PER_MS;
 	p->waited_ms = 0;
 }
 
-void pause_until(struct pause *p, uint64_t bytes, const char *fmt, ...)
+void freeze_watch_until(struct freeze_watch *p, uint64_t bytes, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -188,7 +188,7 @@ void pause_until(struct pause *p, uint64_t bytes, const char *fmt, ...)
 	va_end(ap);
 }
 
-void pause_decided(struct pause *p, const char *fmt, ...)
+void freeze_watch_decided(struct freeze_watch *p, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -200,7 +200,7 @@ void pause_decided(struct pause *p, const char *fmt, ...)
 	va_end(ap);
 }
 
-void pause_set_kind(struct pause *p, enum pause_for what)
+void freeze_watch_set_kind(struct freeze_watch *p, enum freeze_for what)
 {
 	if (!p || p->what == what)
 		return;
@@ -208,34 +208,34 @@ void pause_set_kind(struct pause *p, enum pause_for what)
 	p->since_ms = uv_now(p->netd->loop);
 }
 
-static struct pause *pause_find(const char *app)
+static struct freeze_watch *pause_find(const char *app)
 {
-	struct pause *p = pauses;
+	struct freeze_watch *p = pauses;
 
 	while (p && strcmp(p->app, app))
 		p = p->next;
 	return p;
 }
 
-void pause_note_progress(const char *app)
+void freeze_watch_note_progress(const char *app)
 {
-	struct pause *p = pause_find(app);
+	struct freeze_watch *p = pause_find(app);
 
 	if (p)
 		p->waited_ms = 0;
 }
 
-static void pause_free(uv_handle_t *h)
+static void freeze_watch_free(uv_handle_t *h)
 {
-	struct pause *p = h->data;
+	struct freeze_watch *p = h->data;
 
 	free(p->images);
 	free(p);
 }
 
-void pause_end(struct pause **of)
+void freeze_watch_end(struct freeze_watch **of)
 {
-	struct pause *p = *of, **at = &pauses;
+	struct freeze_watch *p = *of, **at = &pauses;
 
 	*of = NULL;
 	if (!p)
@@ -245,7 +245,7 @@ void pause_end(struct pause **of)
 	*at = p->next;
 	if (p->look)
 		atomic_store(&p->look->over, true);
-	uv_close((uv_handle_t *)&p->timer, pause_free);
+	uv_close((uv_handle_t *)&p->timer, freeze_watch_free);
 }
 
 /* ---- reporting for `netctl status` ---- */
@@ -258,7 +258,7 @@ static bool cluster_has_quorum(struct netd *n)
 	return c.quorum && !c.leaderless;
 }
 
-static const char *pause_remedy(const struct pause *p, char *text, size_t size)
+static const char *freeze_watch_remedy(const struct freeze_watch *p, char *text, size_t size)
 {
 	static const char *const ends[] = {"the migration is rolled back", "the checkpoint is aborted",
 					   "the restore is aborted"};
@@ -271,8 +271,8 @@ static const char *pause_remedy(const struct pause *p, char *text, size_t size)
 		return "wait; if this persists, see `journalctl -u netd`";
 	snprintf(text, size, "wait: without progress %s in %.0f s%s%s%s", ends[p->what],
 		 (double)(limit > p->waited_ms ? limit - p->waited_ms : 0) / 1000,
-		 p->what == PAUSE_MOVE ? ", or immediately with `netctl cancel " : "",
-		 p->what == PAUSE_MOVE ? p->app : "", p->what == PAUSE_MOVE ? "`" : "");
+		 p->what == FREEZE_FOR_MOVE ? ", or immediately with `netctl cancel " : "",
+		 p->what == FREEZE_FOR_MOVE ? p->app : "", p->what == FREEZE_FOR_MOVE ? "`" : "");
 	return text;
 }
 
@@ -281,15 +281,15 @@ static void add_local_pauses(struct netd *n, json_t *list)
 	static const char *const names[] = {"move", "checkpoint", "restart"};
 	char remedy[256];
 
-	for (const struct pause *p = pauses; p; p = p->next) {
+	for (const struct freeze_watch *p = pauses; p; p = p->next) {
 		uint64_t ms = uv_now(n->loop) - p->since_ms;
 
-		if (ms >= SHOWN_MS && p->what != PAUSE_NONE)
+		if (ms >= SHOWN_MS && p->what != FREEZE_NONE)
 			json_array_append_new(list,
 					      json_pack("{ss ss ss sI ss ss}", "app", p->app, "node",
 							member_self_name(n->member), "for", names[p->what],
 							"ms", (json_int_t)ms, "until", p->until, "remedy",
-							pause_remedy(p, remedy, sizeof(remedy))));
+							freeze_watch_remedy(p, remedy, sizeof(remedy))));
 	}
 }
 
@@ -312,7 +312,7 @@ static void add_move(struct netd *n, const char *app, const struct move_value *m
 					      until, "remedy", remedy));
 }
 
-json_t *pause_list(struct netd *n)
+json_t *freeze_watch_list(struct netd *n)
 {
 	json_t *list = json_array();
 	const struct kddm_object *obj;

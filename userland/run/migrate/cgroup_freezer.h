@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* Pauses and resumes an application for `netctl freeze` and `netctl thaw`. */
-#ifndef SSI_RUN_FREEZE_H
-#define SSI_RUN_FREEZE_H
+#ifndef SSI_RUN_CGROUP_FREEZER_H
+#define SSI_RUN_CGROUP_FREEZER_H
 
 #include "userland/run/app/control.h"
 

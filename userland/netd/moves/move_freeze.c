@@ -28,12 +28,12 @@ static bool freeze_early(void *arg)
 	if (s->how != MOVE_STILL)
 		return false;
 	s->t_freeze = uv_hrtime();
-	pause_set_kind(s->pause, PAUSE_MOVE);
-	pause_until(s->pause, 0, "all processes are frozen");
+	freeze_watch_set_kind(s->pause, FREEZE_FOR_MOVE);
+	freeze_watch_until(s->pause, 0, "all processes are frozen");
 	return steps_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
 }
 
-const struct step source_still = {.begin = freeze_early, .what = "cannot freeze the application"};
+const struct step source_freeze_early = {.begin = freeze_early, .what = "cannot freeze the application"};
 
 /* ---- put the ports on hold ---- */
 
@@ -50,8 +50,8 @@ static bool hold_ports(void *arg)
 			 rival.name, rival.port);
 		err = -EADDRINUSE;
 	}
-	pause_set_kind(s->pause, PAUSE_MOVE);
-	pause_until(s->pause, 0, "the ports are on hold");
+	freeze_watch_set_kind(s->pause, FREEZE_FOR_MOVE);
+	freeze_watch_until(s->pause, 0, "the ports are on hold");
 	/*
 	 * If an abort from any node ends the hold, packets must not be released to the frozen application.
 	 * Also start queuing only after the target does. A packet that arrives in between is then accepted
@@ -139,8 +139,8 @@ static bool dump(void *arg)
 		s->t_freeze = uv_hrtime();
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
-	pause_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
-	if (supervisor_said(move_source_supervisor(s))->early)
+	freeze_watch_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
+	if (supervisor_status(move_source_supervisor(s))->early)
 		stream = take_fd(s->stream);
 	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
 }
@@ -195,8 +195,8 @@ static bool pin_remaining_flows(void *arg)
 	return false;
 }
 
-const struct step source_stay = {.begin = pin_remaining_flows,
-				 .what = "cannot record the recently closed connections"};
+const struct step source_pin_flows = {.begin = pin_remaining_flows,
+				      .what = "cannot record the recently closed connections"};
 
 /* ---- send the images ---- */
 
@@ -205,7 +205,7 @@ static bool send_images(void *arg)
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	pause_until(s->pause, 0, "%s has received the images", move_source_target(s));
+	freeze_watch_until(s->pause, 0, "%s has received the images", move_source_target(s));
 	move_source_ask_target(s);
 	return steps_supervisor_fd(&s->steps, move_image_request("send", s->app), stream, MOVE_ROUND_MS);
 }

@@ -18,6 +18,7 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
@@ -179,7 +180,7 @@ void migrate_held(json_t *message)
 	const char *remedy;
 	int n;
 
-	migration.frozen_at_ms = json_integer_value(json_object_get(message, "held"));
+	migration.frozen_at_ms = field_int(message, "held");
 	migrate_stop_all(pids, SIGSTOP);
 	run.state = RUN_FROZEN;
 	if (migration.phase != SOURCE_ABORTED) {

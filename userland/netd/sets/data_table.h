@@ -1,10 +1,82 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The replicated table `data`: the location of each `--data` directory. */
+/*
+ * The replicated table `data`, which has one record for each `--data` directory. The record decides which
+ * node has the current copy. It changes first, and each node then makes its disk agree with its entry in the
+ * record (apps/data_settle.c), so a crash at any point leaves a task that the node repeats.
+ *
+ * Records have no owner node and outlive the failure of any node. They refer to nodes by name, because a
+ * node's disk survives when the node leaves the cluster and joins again.
+ */
 #ifndef SSI_DATA_TABLE_H
 #define SSI_DATA_TABLE_H
 
+#include <limits.h>
+
 #include "objects.h"
 
+#define DATA_NAMES 4
+#define DATA_NODES 16
+
+/* The content of the path DIR on one node. */
+enum data_state {
+	DATA_ABSENT,	/* no copy of this directory */
+	DATA_CURRENT,	/* the current copy */
+	DATA_ARRIVED,	/* the current copy, whose swap may be unfinished */
+	DATA_PRESUMED,	/* the current copy, according to a link that was made without the table */
+	DATA_RETURNING, /* the current copy, which may still be at DIR.moved */
+	DATA_STALE,	/* a superseded copy, which has to become DIR.moved */
+};
+
+/* A copy that a migration or restore brings to the node. It may already have been swapped with DIR. */
+enum data_incoming { INCOMING_NONE, INCOMING_PENDING, INCOMING_REJECTED };
+
+/* The superseded copy at DIR.moved. */
+enum data_old { OLD_NONE, OLD_KEPT, OLD_PRUNED };
+
+struct data_entry {
+	char node[NODE_NAME_MAX]; /* "": the entry is free */
+	uint8_t state, incoming, old, pad[5];
+	uint64_t identity; /* of the directory when it was last current here; see data_place_identity() */
+	uint64_t old_generation;
+	uint64_t old_ms; /* Unix time at which the old copy was superseded */
+};
+
+struct data_key {
+	uint64_t hash; /* of the first node and path, so that two records for one directory collide */
+	uint64_t serial;
+};
+
+struct data_value {
+	/* The owner, followed by the applications that used the directory before it. */
+	char names[DATA_NAMES][APP_NAME_MAX];
+	uint64_t generation; /* raised whenever another copy becomes the current one */
+	uint64_t since_ms;   /* Unix time of that change */
+	uint64_t used_ms;    /* of the owner's last start; equal for the directories of one start */
+	struct data_entry entries[DATA_NODES];
+	char path[PATH_MAX]; /* stored only up to the NUL */
+};
+
 extern const struct kddm_type data_type;
+
+/* ---- data_table.c: results are valid until control returns to the loop ---- */
+
+/* Returns the name of the node with the current copy of `app`'s directory `dir`, or NULL if it is unknown. */
+const char *data_table_node(const struct objects *sets, const char *app, const char *dir);
+/* The same for the directories with which `app` was last started. */
+const char *data_table_app_node(const struct objects *sets, const char *app);
+
+/* These return NULL if there is no such record. */
+const struct kddm_object *data_table_find(const struct objects *sets, const char *app, const char *dir);
+/* Returns the record with the highest `used_ms` among those of `app`. */
+const struct kddm_object *data_table_latest(const struct objects *sets, const char *app);
+
+/* Adds a write of `v` that is conditional on `obj`, which is NULL for a new record. */
+int data_table_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
+		   const struct data_value *v);
+
+static inline const struct data_value *data_of(const struct kddm_object *obj)
+{
+	return (const struct data_value *)obj->value;
+}
 
 #endif

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The transitions of a record of the table `data`; see data_record.h. */
+#include "data_record.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* ---- entries ---- */
+
+static bool is_used(const struct data_entry *e)
+{
+	return e->state || e->incoming || e->old;
+}
+
+bool data_is_empty(const struct data_value *v)
+{
+	data_for_each_entry(v, e)
+	{
+		if (is_used(e))
+			return false;
+	}
+	return true;
+}
+
+const struct data_entry *data_current(const struct data_value *v)
+{
+	data_for_each_entry(v, e)
+	{
+		if (data_is_current(e))
+			return e;
+	}
+	return NULL;
+}
+
+const struct data_entry *data_entry(const struct data_value *v, const char *node)
+{
+	static const struct data_entry none;
+
+	data_for_each_entry(v, e)
+	{
+		if (is_used(e) && !strcmp(e->node, node))
+			return e;
+	}
+	return &none;
+}
+
+struct data_entry *data_entry_add(struct data_value *v, const char *node)
+{
+	struct data_entry *spare = NULL;
+
+	for (struct data_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
+		if (is_used(e) && !strcmp(e->node, node))
+			return e;
+		if (!e->state && !e->incoming &&
+		    (!spare || (spare->old && (!e->old || e->old_generation < spare->old_generation))))
+			spare = e;
+	}
+	if (spare) {
+		*spare = (struct data_entry){0};
+		snprintf(spare->node, sizeof(spare->node), "%s", node);
+	}
+	return spare;
+}
+
+/* ---- names ---- */
+
+/* Returns DATA_NAMES if the record lacks the name. */
+static size_t name_index(const struct data_value *v, const char *app)
+{
+	size_t i = 0;
+
+	while (i < DATA_NAMES && strcmp(v->names[i], app) != 0)
+		i++;
+	return i;
+}
+
+bool data_has_name(const struct data_value *v, const char *app)
+{
+	return *app && name_index(v, app) < DATA_NAMES;
+}
+
+void data_drop_name(struct data_value *v, const char *app)
+{
+	size_t i = name_index(v, app);
+
+	if (i == DATA_NAMES)
+		return;
+	memmove(v->names + i, v->names + i + 1, (DATA_NAMES - 1 - i) * sizeof(*v->names));
+	memset(v->names + DATA_NAMES - 1, 0, sizeof(*v->names));
+}
+
+void data_use(struct data_value *v, const char *app, uint64_t used_ms)
+{
+	data_drop_name(v, app);
+	memmove(v->names + 1, v->names, (DATA_NAMES - 1) * sizeof(*v->names));
+	snprintf(v->names[0], sizeof(v->names[0]), "%s", app);
+	v->used_ms = used_ms;
+}
+
+/* ---- changes of the current copy ---- */
+
+static void supersede(struct data_value *v, const char *node, enum data_state state, uint64_t now_ms)
+{
+	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);
+
+	if (from && from != to) {
+		from->state = DATA_STALE;
+		from->old = OLD_KEPT;
+		from->old_generation = v->generation;
+		from->old_ms = now_ms;
+	}
+	to->state = state;
+	to->incoming = INCOMING_NONE;
+	to->identity = 0;
+	v->generation++;
+	v->since_ms = now_ms;
+}
+
+void data_switch(struct data_value *v, const char *node, uint64_t now_ms)
+{
+	supersede(v, node, DATA_ARRIVED, now_ms);
+}
+
+void data_revert(struct data_value *v, const char *node, uint64_t now_ms)
+{
+	supersede(v, node, DATA_RETURNING, now_ms);
+}
+
+void data_take_back(struct data_value *v, const char *node)
+{
+	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);
+
+	from->state = DATA_ABSENT;
+	from->incoming = INCOMING_REJECTED;
+	to->state = DATA_CURRENT;
+	to->old = OLD_NONE;
+	v->generation++;
+}
+
+/* ---- tasks ---- */
+
+enum data_task data_task(const struct data_entry *e)
+{
+	if (e->incoming)
+		return e->incoming == INCOMING_PENDING ? DATA_REJECT : DATA_ROLL_BACK;
+	switch (e->state) {
+	case DATA_ARRIVED:
+		return DATA_COMMIT;
+	case DATA_PRESUMED:
+		return DATA_VERIFY;
+	case DATA_RETURNING:
+		return DATA_RETURN;
+	case DATA_STALE:
+		return DATA_RETIRE;
+	}
+	return e->old == OLD_PRUNED ? DATA_PRUNE : DATA_NO_TASK;
+}
+
+void data_task_done(struct data_value *v, const char *node, uint64_t identity)
+{
+	struct data_entry *e = data_entry_add(v, node);
+
+	switch (data_task(e)) {
+	case DATA_NO_TASK:
+		break;
+	case DATA_REJECT:
+		e->incoming = INCOMING_REJECTED;
+		break;
+	case DATA_ROLL_BACK:
+		e->incoming = INCOMING_NONE;
+		break;
+	case DATA_VERIFY:
+		if (identity)
+			e->state = DATA_ARRIVED;
+		else /* the next start follows the links again */
+			memset(v->entries, 0, sizeof(v->entries));
+		break;
+	case DATA_COMMIT:
+	case DATA_RETURN:
+		e->state = DATA_CURRENT;
+		e->old = OLD_NONE;
+		e->identity = identity;
+		break;
+	case DATA_RETIRE:
+		e->state = DATA_ABSENT;
+		e->old = identity ? e->old : OLD_NONE;
+		break;
+	case DATA_PRUNE:
+		e->old = OLD_NONE;
+		break;
+	}
+}

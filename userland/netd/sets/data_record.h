@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The transitions of one record of the table `data`, as pure functions. data_model_test.cc runs them against
+ * real directories.
+ */
+#ifndef SSI_DATA_RECORD_H
+#define SSI_DATA_RECORD_H
+
+#include "data_table.h"
+
+/* Includes the free entries. */
+#define data_for_each_entry(v, e) \
+	for (const struct data_entry *e = (v)->entries; e < (v)->entries + DATA_NODES; e++)
+
+static inline bool data_is_current(const struct data_entry *e)
+{
+	return e->state != DATA_ABSENT && e->state != DATA_STALE;
+}
+
+bool data_has_name(const struct data_value *v, const char *app);
+bool data_is_empty(const struct data_value *v);
+/* Returns NULL if no node has a current copy. */
+const struct data_entry *data_current(const struct data_value *v);
+/* Returns an entry of zeros if the record has none for `node`. */
+const struct data_entry *data_entry(const struct data_value *v, const char *node);
+/* Creates a missing entry, if necessary in place of the oldest copy. Returns NULL if no entry is available. */
+struct data_entry *data_entry_add(struct data_value *v, const char *node);
+
+/* Makes `app` the owner. */
+void data_use(struct data_value *v, const char *app, uint64_t used_ms);
+void data_drop_name(struct data_value *v, const char *app);
+
+/* The switchover: the pending copy on `node` becomes the current one. */
+void data_switch(struct data_value *v, const char *node, uint64_t now_ms);
+/* Reverses a switchover from `node`. The new copy must never have been used. */
+void data_take_back(struct data_value *v, const char *node);
+/* Makes the old copy on `node` the current one. The node must have no task. */
+void data_revert(struct data_value *v, const char *node, uint64_t now_ms);
+
+/* The next thing that a node has to do to make its disk agree with its entry. */
+enum data_task {
+	DATA_NO_TASK,
+	DATA_REJECT, /* changes only the record, so that no switchover can follow the rollback */
+	DATA_ROLL_BACK,
+	DATA_COMMIT,
+	DATA_VERIFY,
+	DATA_RETURN,
+	DATA_RETIRE,
+	DATA_PRUNE,
+};
+
+enum data_task data_task(const struct data_entry *e);
+/* Records that `node` has done its task. `identity` is the result of data_task_run(). */
+void data_task_done(struct data_value *v, const char *node, uint64_t identity);
+
+#endif

@@ -151,7 +151,7 @@ WORKLOADS = [
     Backend("pool@n3", "n3", 1, ["--share", *server("pool", "pool@n3")], []),
     Workload("back", HOME, 1, server("back"), [], os.path.dirname(servers.BACK_SOCKET)),
     Workload("front", HOME, 1, server("front"),
-             relayed("front", servers.FRONT_PORT, {route: "/" + route for route in ROUTES}),
+             relayed("front", servers.FRONT_PORT, {route: "/" + route for route in ROUTES + ["udp-kept"]}),
              os.path.dirname(servers.FRONT_SOCKET)),
     Proxy("proxy", HOME, 1, ["nginx", "-e", "/share/proxy.log", "-c", REMOTE + "/nginx.conf"],
           relayed("proxy", 8080, {route: f"/{route}/direct" for route in ROUTES}), "/run/proxy"),

@@ -30,6 +30,7 @@
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/unix/dgram_unconnected.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/loopback/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/names.h"
@@ -171,9 +172,9 @@ static int64_t endpoints_turn(int64_t now_ms)
  */
 static int64_t (*const turns[])(int64_t now_ms) = {requests_turn,  splitting_turn, unix_datagrams_turn,
 						   endpoints_turn, offload_turn,   upkeep_turn,
-						   port_ask_turn,  datagrams_turn, search_turn,
-						   call_turn,	   names_turn,	   dgrams_turn,
-						   tunnel_turn,	   packets_turn};
+						   port_ask_turn,  datagrams_turn, links_turn,
+						   search_turn,	   call_turn,	   names_turn,
+						   dgrams_turn,	   tunnel_turn,	   packets_turn};
 
 static bool is_needed(void)
 {

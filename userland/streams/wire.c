@@ -153,6 +153,13 @@ void wire_end(struct wire *w)
 	*w = WIRE_NONE;
 }
 
+void wire_stop_writing(struct wire *w)
+{
+	shutdown(w->sock, SHUT_WR);
+	w->tls.want_write = false;
+	wire_watch(w);
+}
+
 /* The first hash from netd does not indicate a change, so it spares wires that were only just created. */
 void wires_renew(uint32_t mark)
 {
@@ -163,9 +170,14 @@ void wires_renew(uint32_t mark)
 	if (mark == known)
 		return;
 	known = mark;
-	LIST_FOREACH(w, &wires, entry)
-		if (w->made_ms < since)
+	LIST_FOREACH(w, &wires, entry) {
+		if (w->made_ms >= since)
+			continue;
+		if (w->expired)
+			w->expired(w->watch.of);
+		else
 			shutdown(w->sock, SHUT_RDWR);
+	}
 }
 
 /* ---- offload to the dynstream module ---- */

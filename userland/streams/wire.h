@@ -38,6 +38,8 @@ struct wire {
 	bool up;	  /* the peer has proved that it knows the secret from netd */
 	uint8_t secret[HANDED_SECRET];
 	int64_t made_ms; /* creation time, by loop_now() */
+	/* If set, wires_renew() calls this with `watch.of`, and the user must close the wire soon. */
+	void (*expired)(void *of);
 };
 
 #define WIRE_NONE ((struct wire){.watch.fd = -1})
@@ -49,6 +51,8 @@ struct wire {
  */
 int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events), void *of);
 void wire_end(struct wire *w);
+/* Send the end of the stream after the bytes that wire_write() has accepted. Reading continues. */
+void wire_stop_writing(struct wire *w);
 /*
  * If `mark` (see STREAMS_KEPT_OUT) has changed, shut down all wires to other nodes. Their users then
  * reconnect through netd.

@@ -109,13 +109,17 @@ class Front:
         back, step = self.kept.pop(route, None), "connect"
         try:
             if not back:
-                unix = route.startswith("unix")
-                back = socket.socket(socket.AF_UNIX if unix else socket.AF_INET)
+                unix, datagrams = route.startswith("unix"), route.startswith("udp")
+                back = socket.socket(socket.AF_UNIX if unix else socket.AF_INET,
+                                     socket.SOCK_DGRAM if datagrams else socket.SOCK_STREAM)
+                back.settimeout(20 if datagrams else None)
                 back.connect(BACK_SOCKET if unix else ("127.0.0.1", BACK_PORT))
             step = "send"
             back.sendall(word + b"\n")
             step = "receive"
             body = receive(back, b"\n")
+            while route.startswith("udp") and not body.startswith(word):  # a migration may duplicate a datagram
+                body = receive(back, b"\n")
         except (OSError, EOFError) as error:
             back.close()
             return 500, f"{type(error).__name__} in {step} on {socket.gethostname()}".encode()
@@ -131,6 +135,7 @@ def main(role, name):
     if role == "back":
         listen(("127.0.0.1", BACK_PORT), b"\n", stamp)
         listen(BACK_SOCKET, b"\n", stamp)
+        echo_datagrams(("127.0.0.1", BACK_PORT))
     elif role == "front":
         front = Front()
         listen(("", FRONT_PORT), b"\r\n\r\n", front.reply)

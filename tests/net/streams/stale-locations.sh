@@ -3,9 +3,9 @@
 # Verifies that a node's outdated records of localhost sockets do not harm the applications that later
 # migrate to it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up
+cluster_up 4
 streams_follow
-cluster_vip
+cluster_vip 4
 
 # `echo tcp|udp PORT` returns what it receives from one client.
 cat >"$NETDIR/share/echo" <<'END'
@@ -35,11 +35,11 @@ replies() # PORT
 	wait_for "the reply from port $1" 10 test ! -e "$NETDIR/share/ask-$1"
 }
 listens() { on "$1" ss -Htuln "sport = :$2" | has .; }
-start_pair() # PROTOCOL PORT
+start_pair() # PROTOCOL PORT [NAME]
 {
-	on n1 ssi-run --detach --name "$1-server" python3 /share/echo "$1" "$2"
+	on n1 ssi-run --detach --name "${3-$1}-server" python3 /share/echo "$1" "$2"
 	wait_for "the $1 server listens" 5 listens n1 "$2"
-	on n1 ssi-run --detach --name "$1-client" python3 /share/ask "$1" "$2"
+	on n1 ssi-run --detach --name "${3-$1}-client" python3 /share/ask "$1" "$2"
 	replies "$2"
 }
 move() { on n1 netctl migrate "$@"; }
@@ -52,6 +52,14 @@ move other n1
 move other n2
 move udp-client n2
 replies 5300
+
+step "a UDP client's node last saw the server on a node that has left the cluster"
+start_pair udp 5302 late
+move late-server n4
+move late-server n2
+on n4 netctl leave
+wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3
+replies 5302
 
 step "a TCP server migrates to a node that last saw its client on a node that has left the cluster"
 start_pair tcp 5400

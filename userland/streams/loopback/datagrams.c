@@ -162,6 +162,11 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
+void datagrams_reroute(const struct packet_frame *f)
+{
+	route(f, true);
+}
+
 /* The entry remains for LATE_MS, without its application and its previous node. */
 static void note_arrival(struct place *p)
 {

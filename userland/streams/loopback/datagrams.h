@@ -13,6 +13,8 @@
 bool datagrams_sent(const char *data, size_t len);
 /* Handle a datagram from another node. */
 void datagrams_received(const struct packet_frame *f);
+/* Route a datagram again that was queued for a node that has failed or left. */
+void datagrams_reroute(const struct packet_frame *f);
 /* Release the datagrams queued for a socket whose location has changed. */
 void datagrams_release(struct place *p);
 /* Handle netd's answer to a port query, and release the datagrams that were waiting for it. */

@@ -4,41 +4,56 @@
 
 #include <errno.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
+#include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/tunnel.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/upkeep.h"
 #include "userland/streams/wire.h"
 
-#define IN_ROOM	 (256 << 10) /* receive buffer size */
-#define OUT_ROOM (4 << 20)   /* send buffer size; more than one connection has in flight */
-#define FIRST_MS 10	     /* initial retry delay if the peer hangs up without sending anything */
-#define LAST_MS	 30000	     /* maximum delay; older versions always hang up */
+#define IN_ROOM	  (256 << 10) /* receive buffer size */
+#define OUT_ROOM  (4 << 20)   /* send buffer size; more than one connection has in flight */
+#define FIRST_MS  10	      /* initial retry delay if the peer hangs up without sending anything */
+#define LAST_MS	  30000	      /* maximum delay; older versions always hang up */
+#define FAILED_MS 1000	      /* retry delay if this node cannot use the stream */
+#define DRAIN_MS  3000	      /* time for the peer to close a retired stream; it may have lost its access */
 
-struct link {
-	struct link *next;
-	char node[STREAMS_NODE_MAX];
+/* One connection of a link. A retired stream only receives, until the peer closes it. */
+struct stream {
+	LIST_ENTRY(stream) entry; /* in `retired` */
+	struct link *link;
 	struct wire wire;
 	bool ours;	  /* this node opened the stream */
 	bool heard;	  /* the peer has sent data */
 	bool joined;	  /* tunnel_begin() was called for this stream */
-	int64_t again_ms; /* earliest time to reconnect */
+	bool expired;	  /* the next turn retires the stream */
+	int64_t until_ms; /* when a retired stream is closed */
+	size_t in_len;
+	char in[IN_ROOM];
+};
+
+struct link {
+	struct link *next;
+	char node[STREAMS_NODE_MAX];
+	struct stream *stream; /* the stream for sending, or NULL */
+	int64_t again_ms;      /* earliest time to reconnect */
 	int wait_ms;
-	char *in, *out;
-	size_t in_len, out_at, out_len; /* the unsent data is out[out_at..out_len) */
+	size_t out_at, out_len; /* `out` begins with a frame, and the unsent data is out[out_at..out_len) */
+	char out[OUT_ROOM];
 };
 
 static struct link *links;
+static LIST_HEAD(, stream) retired = LIST_HEAD_INITIALIZER(retired);
 
 static void ready(void *of, uint32_t events);
-
-/* ---- setup and teardown ---- */
 
 /* Find or create the link to a node. Return NULL if out of memory. */
 static struct link *link_to(const char *node)
@@ -47,33 +62,71 @@ static struct link *link_to(const char *node)
 
 	while (l && strcmp(l->node, node))
 		l = l->next;
-	if (l || !(l = calloc(1, sizeof(*l))))
+	if (l || !(l = malloc(sizeof(*l))))
 		return l;
-	l->in = malloc(IN_ROOM);
-	l->out = malloc(OUT_ROOM);
-	if (!l->in || !l->out) {
-		free(l->in);
-		free(l->out);
-		free(l);
-		return NULL;
-	}
+	memset(l, 0, offsetof(struct link, out)); /* the buffer's pages stay untouched until needed */
 	snprintf(l->node, sizeof(l->node), "%s", node);
-	l->wire = WIRE_NONE;
 	l->wait_ms = FIRST_MS;
 	l->next = links;
 	links = l;
 	return l;
 }
 
-/* A stream that never came up has sent nothing, so the next one sends its datagrams. */
-static void hang_up(struct link *l)
+/* Remove the frames that were sent completely. */
+static void drop_sent_frames(struct link *l)
 {
-	if (l->wire.up || l->out_at)
-		l->out_at = l->out_len = 0;
+	struct packet_frame f;
+	size_t sent = 0;
+	int n;
+
+	while ((n = packet_frame_read(l->out + sent, l->out_at - sent, &f)) > 0)
+		sent += (size_t)n;
+	if (!sent)
+		return;
+	l->out_at -= sent;
+	l->out_len -= sent;
+	memmove(l->out, l->out + sent, l->out_len);
+}
+
+/* ---- setup and teardown ---- */
+
+/*
+ * Stop sending on the current stream. UDP does not retransmit, so nothing may be lost: the peer reads the
+ * sent frames before the end of the stream, and the next stream repeats a partly sent frame.
+ */
+static void retire_stream(struct link *l)
+{
+	struct stream *s = l->stream;
+
+	drop_sent_frames(l);
+	l->out_at = 0;
+	l->stream = NULL;
 	tunnel_end(l->node);
-	l->joined = false;
-	wire_end(&l->wire);
-	l->in_len = 0;
+	wire_stop_writing(&s->wire);
+	s->until_ms = loop_now() + DRAIN_MS;
+	LIST_INSERT_HEAD(&retired, s, entry);
+}
+
+static void free_retired(struct stream *s)
+{
+	LIST_REMOVE(s, entry);
+	wire_end(&s->wire);
+	free(s);
+}
+
+static void on_expired(void *of)
+{
+	struct stream *s = of;
+
+	s->expired = true;
+}
+
+void link_renew(const char *node)
+{
+	const struct link *l = link_to(node);
+
+	if (l && l->stream)
+		on_expired(l->stream);
 }
 
 /*
@@ -84,16 +137,30 @@ static int adopt_stream(struct link *l, int fd, bool ours)
 {
 	bool we_are_first = strcmp(requests_node, l->node) < 0;
 	int err = packets_begin(); /* the device is needed to deliver packets and read the replies */
+	struct stream *s;
 
-	if (err < 0 || (l->wire.watch.fd >= 0 && l->ours != ours && l->ours == we_are_first)) {
+	if (err < 0 || (l->stream && l->stream->ours != ours && l->stream->ours == we_are_first)) {
 		close(fd);
 		return err;
 	}
-	if (l->wire.watch.fd >= 0)
-		hang_up(l);
-	l->ours = ours;
-	l->heard = false;
-	return wire_begin(&l->wire, fd, ready, l);
+	s = malloc(sizeof(*s));
+	if (!s) {
+		close(fd);
+		return -ENOMEM;
+	}
+	memset(s, 0, offsetof(struct stream, in));
+	s->link = l;
+	s->ours = ours;
+	err = wire_begin(&s->wire, fd, ready, s);
+	if (err < 0) {
+		free(s);
+		return err;
+	}
+	s->wire.expired = on_expired;
+	if (l->stream)
+		retire_stream(l);
+	l->stream = s;
+	return 0;
 }
 
 int link_take(const char *node, int fd)
@@ -109,6 +176,23 @@ int link_take(const char *node, int fd)
 
 /* ---- connecting through netd ---- */
 
+/* The node has failed or left, but the receivers of the queued datagrams may have migrated before. */
+static void reroute_datagrams(struct link *l)
+{
+	size_t len = l->out_len;
+	_free_ char *queued = len ? malloc(len) : NULL;
+	struct packet_frame f;
+	int n;
+
+	l->out_len = 0;
+	if (!queued)
+		return;
+	memcpy(queued, l->out, len);
+	for (size_t at = 0; (n = packet_frame_read(queued + at, len - at, &f)) > 0; at += (size_t)n)
+		if (*f.home)
+			datagrams_reroute(&f);
+}
+
 static void on_netd_reply(void *of, uint32_t events)
 {
 	struct ask *a = of;
@@ -120,13 +204,13 @@ static void on_netd_reply(void *of, uint32_t events)
 	case ASK_WAITS:
 		return;
 	case ASK_GOT:
-		if (l)
-			adopt_stream(l, fd, true);
+		if (l && adopt_stream(l, fd, true) < 0)
+			l->again_ms = loop_now() + FAILED_MS;
 		break;
 	case ASK_NO_SUCH:
-		if (l && l->wire.watch.fd < 0)
-			l->out_len = 0;
 		upkeep_node_ended(a->is.node);
+		if (l && !l->stream)
+			reroute_datagrams(l);
 		break;
 	}
 	ask_free(a);
@@ -141,29 +225,19 @@ static void request_stream(const struct link *l)
 		ask_begin(&is, on_netd_reply);
 }
 
-/*
- * The stream broke. Ask netd at once, since the node may have failed, but back off if the peer never sent
- * anything.
- */
-static void on_link_lost(struct link *l)
+/* Ask netd at once, since the node may have failed, but back off if the peer never sent anything. */
+static void reconnect(struct link *l)
 {
-	hang_up(l);
-	l->wait_ms = l->heard ? FIRST_MS : l->wait_ms * 2 < LAST_MS ? l->wait_ms * 2 : LAST_MS;
-	l->again_ms = l->heard ? 0 : loop_now() + l->wait_ms;
+	bool heard = l->stream->heard;
+
+	retire_stream(l);
+	l->wait_ms = heard ? FIRST_MS : l->wait_ms * 2 < LAST_MS ? l->wait_ms * 2 : LAST_MS;
+	l->again_ms = heard ? 0 : loop_now() + l->wait_ms;
 	if (packets_busy())
 		request_stream(l);
 }
 
 /* ---- sending ---- */
-
-static void make_room(struct link *l)
-{
-	if (OUT_ROOM - l->out_len >= PACKET_FRAME_MAX || !l->out_at)
-		return;
-	l->out_len -= l->out_at;
-	memmove(l->out, l->out + l->out_at, l->out_len);
-	l->out_at = 0;
-}
 
 void link_send(const char *node, const struct packet_frame *f)
 {
@@ -171,9 +245,10 @@ void link_send(const char *node, const struct packet_frame *f)
 
 	if (!l)
 		return;
-	if (l->wire.watch.fd < 0)
+	if (!l->stream)
 		request_stream(l);
-	make_room(l);
+	if (OUT_ROOM - l->out_len < PACKET_FRAME_MAX)
+		drop_sent_frames(l);
 	/*
 	 * Use the actual length, so that short packets such as tunnel probe replies still fit when a long
 	 * one does not.
@@ -184,59 +259,88 @@ void link_send(const char *node, const struct packet_frame *f)
 
 static void flush(struct link *l)
 {
-	ssize_t n = 1;
+	struct wire *w = &l->stream->wire;
+	ssize_t n;
 
-	while (l->out_at < l->out_len &&
-	       (n = wire_write(&l->wire, l->out + l->out_at, l->out_len - l->out_at)) > 0)
+	while (l->out_at < l->out_len && (n = wire_write(w, l->out + l->out_at, l->out_len - l->out_at)) > 0)
 		l->out_at += (size_t)n;
 	if (l->out_at == l->out_len)
 		l->out_at = l->out_len = 0;
-	wire_watch(&l->wire);
+	wire_watch(w);
 }
 
 void links_flush(void)
 {
 	for (struct link *l = links; l; l = l->next)
-		if (l->wire.watch.fd >= 0 && l->out_len && !wire_is_full(&l->wire))
+		if (l->stream && l->out_len && !wire_is_full(&l->stream->wire))
 			flush(l);
 }
 
 /* ---- receiving ---- */
 
-/* Process all complete frames. Return 0, or -errno if the link must be closed. */
-static int take_all(struct link *l)
+/* Process all complete frames. Return 0, or -errno if the stream must be closed. */
+static int take_all(struct stream *s)
 {
 	struct packet_frame f;
 	size_t at = 0;
 	int r;
 
-	while ((r = packet_frame_read(l->in + at, l->in_len - at, &f)) > 0) {
-		packets_received(l->node, &f);
+	while ((r = packet_frame_read(s->in + at, s->in_len - at, &f)) > 0) {
+		packets_received(s->link->node, &f);
 		at += (size_t)r;
 	}
-	l->in_len -= at;
-	memmove(l->in, l->in + at, l->in_len);
+	s->in_len -= at;
+	memmove(s->in, s->in + at, s->in_len);
 	return r;
 }
 
 static void ready(void *of, uint32_t events)
 {
-	struct link *l = of;
+	struct stream *s = of;
+	struct link *l = s->link;
 	ssize_t n;
 
-	if (events & EPOLLOUT)
+	if (s == l->stream && events & EPOLLOUT)
 		flush(l);
 	do {
-		n = wire_read(&l->wire, l->in + l->in_len, IN_ROOM - l->in_len);
-		l->heard |= n > 0;
-		l->in_len += n > 0 ? (size_t)n : 0;
-		if (n > 0 && take_all(l) < 0)
+		n = wire_read(&s->wire, s->in + s->in_len, IN_ROOM - s->in_len);
+		s->heard |= n > 0;
+		s->in_len += n > 0 ? (size_t)n : 0;
+		if (n > 0 && take_all(s) < 0)
 			n = 0;
-	} while (n > 0 && wire_has_more(&l->wire));
-	if (l->wire.up && !l->joined) {
-		l->joined = true;
-		tunnel_begin(l->node, &l->wire);
+	} while (n > 0 && wire_has_more(&s->wire));
+	if (s == l->stream && s->wire.up && !s->joined) {
+		s->joined = true;
+		tunnel_begin(l->node, &s->wire);
 	}
-	if (n <= 0 && n != -EAGAIN)
-		on_link_lost(l);
+	if (n > 0 || n == -EAGAIN)
+		return;
+	if (s == l->stream)
+		reconnect(l);
+	free_retired(s);
+}
+
+/* ---- timers ---- */
+
+int64_t links_turn(int64_t now_ms)
+{
+	int64_t until = INT64_MAX;
+
+	for (struct link *l = links; l; l = l->next) {
+		if (l->stream && l->stream->expired)
+			reconnect(l);
+		if (l->stream || !l->out_len)
+			continue;
+		request_stream(l);
+		if (l->again_ms > now_ms && l->again_ms < until)
+			until = l->again_ms;
+	}
+	for (struct stream *s = LIST_FIRST(&retired), *next; s; s = next) {
+		next = LIST_NEXT(s, entry);
+		if (s->until_ms <= now_ms)
+			free_retired(s);
+		else if (s->until_ms < until)
+			until = s->until_ms;
+	}
+	return until;
 }

@@ -13,6 +13,10 @@
 /* Queue a packet for links_flush(). If the link is down, ask netd to connect it. */
 void link_send(const char *node, const struct packet_frame *f);
 void links_flush(void);
+/* Replace the link's stream in the next turn, without losing a packet. */
+void link_renew(const char *node);
+/* Reconnect links and close their old streams. The main loop calls this; it returns the time of the next call. */
+int64_t links_turn(int64_t now_ms);
 /*
  * Accept a stream that the ssi-streams on `node` has opened. This takes ownership of fd. Return 0 or
  * -errno.

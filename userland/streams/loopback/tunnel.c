@@ -17,6 +17,7 @@
 #include "userland/lib/kernel/ipsec.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/loopback.h"
+#include "userland/streams/loopback/link.h"
 #include "userland/streams/loopback/redirect.h"
 #include "userland/streams/loopback/split.h"
 
@@ -280,7 +281,7 @@ void tunnel_answered(const char *node, const struct packet *p)
 static void renew(const struct tunnel *t)
 {
 	if (t->worked && t->asked - t->answered == GONE)
-		shutdown(t->stream, SHUT_RDWR);
+		link_renew(t->node);
 }
 
 static void probe_tunnel(struct tunnel *t, int64_t now_ms)

@@ -1,0 +1,48 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that no localhost datagram is lost when two nodes replace the link between them.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+long_lease
+share=$NETDIR/share
+
+# The sender sends COUNT datagrams whenever /share/send contains that number. The receiver logs one line for each.
+cat >"$share/sender" <<'END'
+import os, socket, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.connect(("127.0.0.1", 5300))
+while True:
+    while not os.path.exists("/share/send"): time.sleep(0.02)
+    for _ in range(int(open("/share/send").read())): s.send(b"x")
+    os.remove("/share/send")
+END
+cat >"$share/receiver" <<'END'
+import socket
+s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("127.0.0.1", 5300))
+with open("/share/received", "w", buffering=1) as log:
+    while s.recv(9): print(file=log)
+END
+send()
+{
+	echo "$1" >"$share/send.new"
+	mv "$share/send.new" "$share/send"
+	wait_for "the datagrams are sent" 5 test ! -e "$share/send"
+}
+has_received() { [ "$(wc -l <"$share/received")" = "$1" ]; }
+is_closed_by_peer() { ! on n2 ss -Htnp state established | has ssi-streams; }
+
+on n1 python3 /share/receiver &
+wait_for "the receiver" 5 test -e "$share/received"
+on n1 ssi-run --detach --name sender python3 /share/sender
+send 1
+on n1 netctl migrate sender n2
+send 1
+wait_for "the first datagrams" 5 has_received 2
+
+step "the sender's node finds the datagrams and the end of the link at the same time"
+on n2 pkill -STOP -x ssi-streams
+send 20
+on n1 netctl key rotate --overlap 0
+wait_for "n1 closes the link" 15 is_closed_by_peer
+on n2 pkill -CONT -x ssi-streams
+wait_for "all datagrams" 10 has_received 22

@@ -18,6 +18,12 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
+# The programs that each migration loads have light skeletons; see userland/lib/loaders/light_skeleton.h.
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines open_sockets task_state tcp_connections)
+$(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o
+	$(call say,SKEL,$@)
+	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new && mv $@.new $@
+
 # LSM programs for port claims. They need ssi_core and BPF LSM.
 $(call bpf_obj,bpf/ports/claim_hooks.bpf.c)
 

@@ -33,6 +33,14 @@ enum open_socket_flag {
 /* Size of the filter with which the iterator skips fds. An fd has the bit of its number modulo this. */
 #define OPEN_SOCKET_FILTER_BITS 32768
 
+/* The only element of the map through which user space controls the iterator. */
+struct open_socket_cursor {
+	__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
+	__u32 next_fd;	/* where the next run begins */
+	__u32 records;	/* written by this run */
+	__u32 complete; /* this run has reached the end of the table */
+};
+
 struct open_socket {
 	__u64 inode;
 	__u32 dev;  /* kernel encoding: 12-bit major, 20-bit minor */

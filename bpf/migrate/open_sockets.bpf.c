@@ -340,13 +340,17 @@ __noinline int describe(struct open_socket *out, __u64 address)
 	return 0;
 }
 
-__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
-__u32 next_fd; /* where the next run begins */
-__u32 records; /* written by this run */
-bool complete; /* this run has reached the end of the table */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct open_socket_cursor);
+} cursor SEC(".maps");
 
 struct walk {
 	struct seq_file *seq;
+	struct open_socket_cursor *cursor;
 	const struct fdtable *table;
 	__u32 size;
 };
@@ -361,15 +365,16 @@ static __always_inline const struct file *file_at(const struct fdtable *table, _
 
 static long visit_fd(__u32 i, struct walk *w)
 {
-	__u32 fd = next_fd;
+	struct open_socket_cursor *at = w->cursor;
+	__u32 fd = at->next_fd;
 	struct open_socket out = {.fd = (__s32)fd};
 	const struct file *file;
 
-	complete = fd >= w->size;
-	if (complete || records >= OPEN_SOCKET_BATCH)
+	at->complete = fd >= w->size;
+	if (at->complete || at->records >= OPEN_SOCKET_BATCH)
 		return 1;
-	next_fd++;
-	if (skipped[fd / 8 % sizeof(skipped)] >> fd % 8 & 1)
+	at->next_fd++;
+	if (at->skipped[fd / 8 % sizeof(at->skipped)] >> fd % 8 & 1)
 		return 0;
 	file = file_at(w->table, fd);
 	if (!file)
@@ -379,7 +384,7 @@ static long visit_fd(__u32 i, struct walk *w)
 	if (file_at(w->table, fd) != file)
 		return 0;
 	bpf_seq_write(w->seq, &out, sizeof(out));
-	records++;
+	at->records++;
 	return 0;
 }
 
@@ -388,10 +393,10 @@ SEC("iter/task")
 int open_sockets_of(struct bpf_iter__task *ctx)
 {
 	struct task_struct___open *task = (void *)ctx->task;
-	struct walk w = {.seq = ctx->meta->seq};
+	struct walk w = {.seq = ctx->meta->seq, .cursor = bpf_map_lookup_elem(&cursor, &(__u32){0})};
 	const struct fdtable *table;
 
-	if (!task)
+	if (!task || !w.cursor)
 		return 0;
 	w.table = table = BPF_CORE_READ(task, files, fdt);
 	w.size = BPF_CORE_READ(table, max_fds);

@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include <bpf/bpf.h>
-#include <bpf/libbpf.h>
 
 #include "ckpt/fastpath/export.h"
 #include "ckpt/fastpath/fastpath.h"
-#include "tcp_connections.skel.h"
+#include "tcp_connections.lskel.h"
+#include "userland/lib/loaders/light_skeleton.h"
 #include "userland/lib/util/cleanup.h"
 
 #define BATCH_SIZE 256
@@ -18,9 +18,7 @@ static struct tcp_connections *loaded;
 
 int fastpath_load(void)
 {
-	libbpf_set_print(NULL);
-	if (!loaded)
-		loaded = tcp_connections__open_and_load();
+	loaded = loaded ?: light_skeleton_load(tcp_connections);
 	return loaded ? 0 : -errno;
 }
 
@@ -29,9 +27,9 @@ static int open_iterator(pid_t pid)
 {
 	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
 	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
-	_close_ int link = loaded ? bpf_link_create(bpf_program__fd(loaded->progs.tcp_export_fds), 0,
-						    BPF_TRACE_ITER, &opts)
-				  : -ENOENT;
+	_close_ int link =
+		loaded ? bpf_link_create(loaded->progs.tcp_export_fds.prog_fd, 0, BPF_TRACE_ITER, &opts)
+		       : -ENOENT;
 
 	return link < 0 ? link : bpf_iter_create(link);
 }

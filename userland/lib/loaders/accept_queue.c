@@ -39,6 +39,7 @@ int accept_queue_each(pid_t pid, ino_t listener, accept_queue_fn *fn, void *arg)
 	struct waiting_connection c;
 	int err;
 
+	libbpf_set_print(NULL);
 	if (!prog)
 		prog = accept_queue__open_and_load();
 	err = prog ? run(prog, pid, listener) : -errno;

@@ -5,28 +5,39 @@
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <bpf/bpf.h>
-#include <bpf/libbpf.h>
 
-#include "open_sockets.skel.h"
+#include "open_sockets.lskel.h"
+#include "userland/lib/loaders/light_skeleton.h"
 #include "userland/lib/util/cleanup.h"
 
 static struct open_sockets *loaded;
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* covers loading and the iterator's variables */
+static struct open_socket_cursor *cursor;		 /* shared with the iterator */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* covers loading and the cursor */
+
+static void load(void)
+{
+	loaded = light_skeleton_load(open_sockets);
+	if (!loaded)
+		return;
+	cursor = mmap(NULL, sizeof(*cursor), PROT_READ | PROT_WRITE, MAP_SHARED, loaded->maps.cursor.map_fd,
+		      0);
+	if (cursor != MAP_FAILED)
+		return;
+	open_sockets__destroy(loaded);
+	loaded = NULL;
+}
 
 bool open_sockets_prepare(void)
 {
 	bool is;
 
 	pthread_mutex_lock(&lock);
-	if (!loaded) {
-		libbpf_print_fn_t print = libbpf_set_print(NULL);
-
-		loaded = open_sockets__open_and_load();
-		libbpf_set_print(print);
-	}
+	if (!loaded)
+		load();
 	is = loaded;
 	pthread_mutex_unlock(&lock);
 	return is;
@@ -43,8 +54,7 @@ static int link_to(pid_t pid)
 	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
 	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
 
-	return loaded ? bpf_link_create(bpf_program__fd(loaded->progs.open_sockets_of), 0, BPF_TRACE_ITER,
-					&opts)
+	return loaded ? bpf_link_create(loaded->progs.open_sockets_of.prog_fd, 0, BPF_TRACE_ITER, &opts)
 		      : -ENOENT;
 }
 
@@ -57,12 +67,12 @@ static int read_batch(int link, int *from, struct open_socket some[OPEN_SOCKET_B
 	if (list < 0)
 		return list;
 	pthread_mutex_lock(&lock);
-	loaded->bss->next_fd = (__u32)*from;
-	loaded->bss->records = 0;
-	loaded->bss->complete = true; /* the process may have exited */
+	cursor->next_fd = (__u32)*from;
+	cursor->records = 0;
+	cursor->complete = true; /* the process may have exited */
 	n = read(list, some, OPEN_SOCKET_BATCH * sizeof(*some));
 	n = n < 0 ? -errno : n / (ssize_t)sizeof(*some);
-	*from = loaded->bss->complete ? -1 : (int)loaded->bss->next_fd;
+	*from = cursor->complete ? -1 : (int)cursor->next_fd;
 	pthread_mutex_unlock(&lock);
 	return (int)n;
 }
@@ -115,11 +125,10 @@ int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn,
 
 	if (!loaded)
 		return -ENOENT;
-	memset(loaded->bss->skipped, 0xff, sizeof(loaded->bss->skipped));
+	memset(cursor->skipped, 0xff, sizeof(cursor->skipped));
 	for (size_t i = 0; i < n; i++)
-		loaded->bss->skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &=
-			~(1U << fds[i] % 8);
+		cursor->skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &= ~(1U << fds[i] % 8);
 	err = open_sockets_each(pid, select_socket, &(struct selection){fds, fds + n, fn, arg});
-	memset(loaded->bss->skipped, 0, sizeof(loaded->bss->skipped));
+	memset(cursor->skipped, 0, sizeof(cursor->skipped));
 	return err;
 }

@@ -3,24 +3,21 @@
 #include "userland/lib/loaders/task_state.h"
 
 #include <errno.h>
-
-#include <bpf/libbpf.h>
+#include <string.h>
 
 #include "bpf/migrate/task_state.h"
-#include "task_state.skel.h"
+#include "task_state.lskel.h"
+#include "userland/lib/loaders/light_skeleton.h"
 
 int task_readers_load(struct task_readers *readers)
 {
 	static struct task_state *loaded;
 
-	if (!loaded) {
-		libbpf_set_print(NULL);
-		loaded = task_state__open_and_load();
-	}
+	loaded = loaded ?: light_skeleton_load(task_state);
 	if (!loaded)
 		return -errno;
 	if (readers)
-		*readers = (struct task_readers){bpf_program__fd(loaded->progs.task_threads),
-						 bpf_program__fd(loaded->progs.task_ranges)};
+		*readers = (struct task_readers){loaded->progs.task_threads.prog_fd,
+						 loaded->progs.task_ranges.prog_fd};
 	return 0;
 }

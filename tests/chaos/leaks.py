@@ -52,6 +52,8 @@ class Leaks:
         leaked = {}
         self.stop_applications()
         self.world.journal.together((check_node, node) for node in self.world.nodes)
+        if any(leaked.values()):
+            self.world.cluster.snapshot(self.world.nodes)
         for node, items in sorted(leaked.items()):
             for kind in sorted({item.split()[0] for item in items}):
                 self.world.journal.violation(f"leak ({kind})", f"{node}: " + ", ".join(

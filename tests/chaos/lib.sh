@@ -9,7 +9,8 @@ chaos()
 {
 	local nodes=$1
 	shift
-	cluster_up "$nodes"
+	# A migration walks the whole table several times, and the host's table is sized for all of its memory.
+	TCP_HASH=4096 cluster_up "$nodes"
 	cluster_vip "$nodes"
 	set -f
 	# shellcheck disable=SC2086

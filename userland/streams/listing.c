@@ -147,7 +147,7 @@ static void put_split(struct split_conn *c, void *listing)
 	const struct carried by = redirect_count(c);
 	json_t *from, *to;
 
-	if (c->from.place == END_ELSEWHERE && c->to.place == END_ELSEWHERE)
+	if (split_only_forwards(c))
 		return;
 	from = end_entry(&c->from, &c->pair.from, by.from);
 	to = end_entry(&c->to, &c->pair.to, by.to);

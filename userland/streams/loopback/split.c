@@ -155,10 +155,15 @@ static bool is_away(const struct end *e)
 	return e->place == END_ELSEWHERE || e->place == END_GONE;
 }
 
+bool split_only_forwards(const struct split_conn *c)
+{
+	return is_away(&c->from) && is_away(&c->to);
+}
+
 int split_settle(struct split_conn *c)
 {
 	const struct end *a = &c->from, *b = &c->to;
-	bool away = is_away(a) && is_away(b);
+	bool away = split_only_forwards(c);
 
 	if ((a->place == END_HERE && b->place == END_HERE && !c->pending) ||
 	    (away && !*a->node && !*b->node)) {

@@ -62,6 +62,8 @@ void split_share(void (*fn)(struct split_conn *c, void *arg), void *arg);
  * example because both ends are local. Return 0 or -errno.
  */
 int split_settle(struct split_conn *c);
+/* Return true if neither end is on this node. Such an entry may have outlasted its connection. */
+bool split_only_forwards(const struct split_conn *c);
 /* Stop redirecting the connection's packets, drop the queued ones, and free it. */
 void split_forget(struct split_conn *c);
 size_t split_count(void);

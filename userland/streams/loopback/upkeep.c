@@ -64,11 +64,6 @@ static bool is_closed(const struct end *e, const struct loopback_pair *p)
 	return !state || state == TCP_TIME_WAIT;
 }
 
-static bool is_away(const struct end *e)
-{
-	return e->place == END_ELSEWHERE || e->place == END_GONE;
-}
-
 /*
  * Return the speed-up factor of scans while the table is nearly full. It only makes closed connections
  * expire sooner; live ones are not probed more often.
@@ -110,7 +105,7 @@ static void check_connection(struct split_conn *c, void *arg)
 	if (c->pending || !c->silent++)
 		return;
 	if (is_closed(&c->from, &c->pair) || is_closed(&c->to, &p) ||
-	    (is_away(&c->from) && is_away(&c->to) &&
+	    (split_only_forwards(c) &&
 	     c->silent > (c->reserved ? KEPT_MAX : SILENT_MAX) * rounds()))
 		split_forget(c);
 	else if (is_probe_due(c))

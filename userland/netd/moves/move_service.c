@@ -13,6 +13,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/streams/homes.h"
 
 /* Probe with bind(), which fails if the port is in use. */
 static bool is_free(int family, const void *addr, socklen_t len)
@@ -41,7 +44,24 @@ bool service_taken(const char *where)
 	return true;
 }
 
-void service_omit_relayed(const struct netd *n, json_t *request)
+/* Such a server is reached from every node that has no server of its own on the port. */
+static bool has_server_with_same_home(struct netd *n, const char *client, uint16_t port)
+{
+	struct app_value app;
+
+	return objects_app(&n->sets, client, &app, NULL) &&
+	       *homes_route(n, app_home(n, &app), IPPROTO_UDP, port).app;
+}
+
+static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, uint16_t port)
+{
+	if (mode != STREAMS_AUTO)
+		return mode == STREAMS_FOLLOW && !loopback_is_node_service(port, true);
+	return field_true(request, "from_home") ||
+	       has_server_with_same_home(n, field_text(request, "app"), port);
+}
+
+void service_omit_relayed(struct netd *n, json_t *request)
 {
 	const struct app_value app = {.modes = app_modes(json_object_get(request, "desc"))};
 	enum streams_mode mode = app_localhost_mode(n, &app);
@@ -50,13 +70,11 @@ void service_omit_relayed(const struct netd *n, json_t *request)
 	json_t *service;
 	void *next;
 
-	if (mode == STREAMS_STAY || (mode == STREAMS_AUTO && !field_true(request, "from_home")))
-		return;
 	json_object_foreach_safe(files, next, where, service)
 	{
 		const char *port = *where == ':' ? strrchr(where, ':') + 1 : NULL;
 
-		if (port && (mode == STREAMS_AUTO || !loopback_is_node_service((__u16)atoi(port), true)))
+		if (port && is_relayed(n, request, mode, (uint16_t)atoi(port)))
 			json_object_del(files, where);
 	}
 }

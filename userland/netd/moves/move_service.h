@@ -16,8 +16,9 @@ bool service_taken(const char *where);
 /*
  * Remove the services that the application can still reach on its home node from the ckpt_files() list in a
  * "move-prepare" request. In the mode follow, these are all but those in bpf/loopback/loopback_call.h. In the
- * mode auto, the list is known to name the home node's services only if that node is the source.
+ * mode auto, a service is known to be the home node's only if that node is the source, or if the service is an
+ * application with the same home.
  */
-void service_omit_relayed(const struct netd *n, json_t *request);
+void service_omit_relayed(struct netd *n, json_t *request);
 
 #endif

@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that no localhost datagram is lost when two nodes replace the link between them.
+# Verifies that no localhost datagram is lost when two nodes replace the link between them, or when a sender
+# leaves the node that it shares with its receiver.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up 2
-cluster_vip 2
+cluster_up
+cluster_vip
 long_lease
 share=$NETDIR/share
 
@@ -31,7 +32,7 @@ send()
 has_received() { [ "$(wc -l <"$share/received")" = "$1" ]; }
 is_closed_by_peer() { ! on n2 ss -Htnp state established | has ssi-streams; }
 
-on n1 python3 /share/receiver &
+on n1 ssi-run --detach --name receiver python3 /share/receiver
 wait_for "the receiver" 5 test -e "$share/received"
 on n1 ssi-run --detach --name sender python3 /share/sender
 send 1
@@ -46,3 +47,9 @@ on n1 netctl key rotate --overlap 0
 wait_for "n1 closes the link" 15 is_closed_by_peer
 on n2 pkill -CONT -x ssi-streams
 wait_for "all datagrams" 10 has_received 22
+
+step "the sender leaves a node other than its home, where the receiver stays"
+on n1 netctl migrate receiver n2
+on n1 netctl migrate sender n3
+send 1
+wait_for "the datagram from n3" 5 has_received 23

@@ -73,7 +73,7 @@ def drain(world, rng, via):
 
 
 def restart_netd(world, rng, via):
-    node = rng.choice(world.nodes)
+    node = rng.choice([node for node in world.nodes if node != world.never_restarted])
     with world.reserve(node, "membership") as reserved:
         if reserved:
             with world.without(node):

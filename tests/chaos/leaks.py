@@ -14,7 +14,9 @@ PERMANENT = re.compile(r"process ssi-streams$|file /srv/db(\.moved|\.before)?$|f
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
-MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd": 64, "megabyte ssi-streams": 24}
+# netd's heap has the Raft log since the last snapshot, and each of its 16 worker threads keeps a malloc arena of 1 MB.
+MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 24,
+           "megabyte ssi-streams heap": 12, "megabyte ssi-streams other": 12}
 
 
 class Leaks:
@@ -39,7 +41,9 @@ class Leaks:
         until(self.world.patience, stopped, 0.5)
 
     def leaked(self, node, wait_for_expiry):
-        extra = self.inventory(node) - self.baseline[node] - collections.Counter(MARGINS)
+        growth = self.inventory(node) - self.baseline[node]
+        self.world.journal.log(f"growth on {node}: " + ", ".join(f"{growth[item]} x {item}" for item in MARGINS))
+        extra = growth - collections.Counter(MARGINS)
         return {item: count for item, count in extra.items()
                 if not PERMANENT.match(item) and (wait_for_expiry or not EXPIRING.match(item))}
 
@@ -47,6 +51,7 @@ class Leaks:
         def check_node(node):
             def clean():
                 leaked[node] = self.leaked(node, wait_for_expiry)
+                self.world.journal.log(f"remaining on {node}: {leaked[node]}")
                 return not leaked[node]
             until(seconds + EXPIRY_SECONDS * wait_for_expiry, clean, 10 if wait_for_expiry else 1)
         leaked = {}

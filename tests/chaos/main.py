@@ -23,6 +23,7 @@ from world import HOME, World
 
 OPERATORS = 3
 FAULTS_PER_ROUND = 5
+SHARD_SEEDS = 1000000  # the distance between the seeds of two shards
 
 
 def parse_options():
@@ -37,6 +38,8 @@ def parse_options():
     add("mode", choices=["calm", "storm", "planted"])
     add("goals", nargs="*", type=goal, metavar="COUNT=N", help="run until these counts of the summary are reached")
     add("--seed", type=int, default=1)
+    add("--shards", type=int, default=1, help="the number of runs that divide the goals")
+    add("--shard", type=int, default=1, help="the number of this run, which varies the seed")
     add("--nodes", type=int, default=4)
     add("--user", default="root", help="run the applications as this user")
     add("--lease", type=float, default=10, help="the lease in seconds")
@@ -68,10 +71,11 @@ def shuffled(rng, options, table):
 
 class Run:
     def __init__(self, options):
-        self.options, self.rng = options, random.Random(options.seed)
+        self.options, self.rng = options, random.Random(options.seed + SHARD_SEEDS * (options.shard - 1))
         self.journal = Journal(os.environ["NETDIR"] + "/chaos.log")
         self.cluster = Cluster(self.journal, options.nodes, options.patience)
         self.world = World(self.cluster, select(options, WORKLOADS), Observer(self.cluster), options.user)
+        self.world.never_restarted = HOME if options.shard % 2 == 0 else None
         self.fault_deck = []
 
     def fill_share(self):
@@ -135,7 +139,8 @@ class Run:
     def is_over(self):
         if self.journal.violations and not self.options.keep_going:
             return True
-        return all(self.journal.counts[name] >= count for name, count in dict(self.options.goals).items())
+        return all(self.journal.counts[name] * self.options.shards >= count
+                   for name, count in dict(self.options.goals).items())
 
     def run(self):
         options, world = self.options, self.world
@@ -151,7 +156,7 @@ class Run:
             auditor.audit(random.Random(self.rng.random()))
             self.journal.count("rounds")
             progress = [f"{name}={self.journal.counts[name]}" for name in ("rounds", "migrations", "faults")]
-            self.journal.log(" ".join(progress), show=True)
+            self.journal.log(f"shard={options.shard} " + " ".join(progress), show=True)
             if self.is_over():
                 break
         world.clients.stop()
@@ -162,10 +167,12 @@ class Run:
         journal, progress = self.journal, self.world.clients.progress
         for text, count in sorted(journal.refusals.items()):
             journal.log(f"{count:5} x {text}")
-        journal.log(f"{self.options.mode}: seed={self.options.seed} seconds={seconds:.0f} "
-                    f"replies={progress['replies']} longest-wait={progress['longest']:.1f} "
+        journal.log(f"{self.options.mode}: seed={self.options.seed} shard={self.options.shard} "
+                    f"seconds={seconds:.0f} replies={progress['replies']} longest-wait={progress['longest']:.1f} "
                     f"violations={journal.violations.total()}", show=True)
         print(journal.summary())
+        with open(os.environ["NETDIR"] + "/counts", "w") as file:
+            print(journal.summary(), file=file)
         if self.options.mode == "planted":
             failures = [f"the planted violation '{kind}' was not detected" for kind in plants.missed(self.world)]
         else:

@@ -18,6 +18,7 @@ class World:
         self.unavailable = set()  # nodes that take no commands now
         self.origins = collections.Counter()  # the number of running jobs that were submitted on each node
         self.incarnations = {}
+        self.never_restarted = None  # the node whose netd accumulates the leaks of the whole run
         self.location = {}  # the last known node of each application
         self.turns = {workload.name: threading.Lock() for workload in workloads}  # see actions.migrate
         self.duration, self.downtime = 0.5, 0.05  # of the last migration, in seconds

@@ -10,7 +10,10 @@ find /srv -mindepth 1 -maxdepth 1 -printf 'file %p\n'
 for daemon in netd ssi-streams; do
 	for pid in $(pgrep -x $daemon); do
 		find "/proc/$pid/fd" -mindepth 1 -printf "descriptor $daemon\n"
-		awk -v daemon=$daemon '/^RssAnon/ { for (i = 1024; i <= $2; i += 1024) print "megabyte", daemon }' "/proc/$pid/status"
+		awk -v daemon=$daemon '/^[0-9a-f]+-/ { part = $6 == "[heap]" ? "heap" : "other" }
+			/^Anonymous:/ { kb[part] += $2 }
+			END { for (part in kb) for (i = 1024; i <= kb[part]; i += 1024) print "megabyte", daemon, part }' \
+			"/proc/$pid/smaps"
 	done
 done
 while read -r map; do

@@ -7,7 +7,7 @@
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 
 if [ "${SOAK-}" = 1 ]; then
-	chaos 4 calm migrations=3000 migrations.udp=500 --expiry
+	chaos_shards 2 4 calm migrations=3000 migrations.udp=500 --expiry
 elif full; then
 	chaos 4 calm migrations=300 --expiry
 else

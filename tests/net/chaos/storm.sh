@@ -5,5 +5,8 @@
 # acknowledged write is lost and nothing leaks. See tests/chaos/README.md.
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 
-[ "${SOAK-}" = 1 ] && faults=500 || faults=50
-chaos 4 storm faults=$faults --lease 2 --expiry
+if [ "${SOAK-}" = 1 ]; then
+	chaos_shards 3 4 storm faults=500 --lease 2 --expiry
+else
+	chaos 4 storm faults=50 --lease 2 --expiry
+fi

@@ -58,9 +58,9 @@ GOALS := $(or $(MAKECMDGOALS),all)
 
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
-RELEASES := $(if $(call selected,from-release released-node released-package released-containers),released) \
-	$(if $(call selected,routing-rules many-connections upgrade/localhost released-jobs released-exec \
-	released-images released-no-vote released-placement released-restart),release-0.1) \
+RELEASES := $(if $(call selected,from-release released-node released-package released-containers released-data \
+	released-restart routing-rules skipped-release),released) \
+	$(if $(call selected,released-restart routing-rules skipped-release),release-0.1) \
 	$(if $(call selected,from-first-release),first-release)
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage

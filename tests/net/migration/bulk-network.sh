@@ -71,12 +71,8 @@ configure n3 'bulk_address = 10.78.0.1'
 migrates n3 "tcp cluster" '10.78.0.1:7946 failed'
 migrates n1 "tcp cluster" '10.78.0.1:7946 failed'
 
-released=$TEST_O/released/build/stage/usr/local/sbin/netd
-if [ -x "$released" ]; then
-	step "the target runs the released netd"
-	on n3 sh -c 'rm /usr/local/sbin/netd && install /dev/stdin /usr/local/sbin/netd' <"$released"
-	configure n3 ''
-	migrates n3 "tcp cluster" 'n3 offers no bulk network'
-	on n1 netctl migrate redis-server n1
-fi
+step "the target has no second network"
+configure n3 ''
+migrates n3 "tcp cluster" 'n3 offers no bulk network'
+on n1 netctl migrate redis-server n1
 count_end

@@ -3,32 +3,13 @@
 # Verifies a rolling upgrade from the released version to this one, as described in docs/how-to/operate.md,
 # with applications started by the released ssi-run. At each stage, the mixed cluster must handle port
 # claims, traffic, migrations in every direction and checkpoints.
-. "${TEST_TOP:?}/tests/net/lib.sh"
-export STAGE=$TEST_O/${RELEASE:-released}/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+. "${TEST_TOP:?}/tests/net/support/releases.sh"
+start_with_release "${RELEASE:-released}"
 TEST_NAME=upgrade-from-${RELEASE:-released}
 cluster_up
 cluster_vip
 tmpdir
 NODES='n1 n2 n3'
-
-# Alter ssi-init, as a build with another compiler would.
-init=$(sed -n 's/^[^:]*:\([^:]*\):.*\/ssi-init$/\1/p' "$TEST_O/manifest")
-(cat "$TEST_TOP/$init"; echo) >"$TMP/ssi-init"
-sed "s|:$init:|:$TMP/ssi-init:|" "$TEST_O/manifest" >"$TMP/manifest"
-
-# The equivalent of `make install` and `systemctl restart netd`.
-upgrade()
-{
-	local root
-	root=/proc/$(cat "$NETDIR/holder")/root
-	root=$root/proc/$(cat "$root/mnt/$1/init")/root
-	(cd "$TEST_TOP" && scripts/install install "$TMP/manifest" "$root")
-	cluster netd "$1" stop
-	cluster netd "$1" start
-	wait_get "$1" status '.[0].state' up 20
-	wait_get "$1" vips '.[0].state' up 20
-}
 
 # The server answers each TCP or UDP request with the next value of a counter. The client keeps one TCP
 # connection open throughout.
@@ -156,10 +137,18 @@ on n1 ssi-run --detach --name before python3 /share/numbers 7530
 wait_get n1 "ports --app before" length 2
 mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
-for node in n3 n1 n2; do
-	upgrade $node
-	stage "$node is upgraded"
-done
+if [ -z "${RELEASE-}" ]; then
+	for node in n3 n1 n2; do
+		upgrade $node
+		stage "$node is upgraded"
+	done
+else
+	on n1 netctl set lease_ms 20000
+	for node in $NODES; do install_release "$node"; done
+	for node in $NODES; do cluster netd "$node" kill; done
+	for node in $NODES; do cluster netd "$node" start; done
+	stage "all nodes are upgraded at the same time"
+fi
 
 step "the released version's checkpoint and Raft log remain usable"
 on n1 netctl set lease_ms 20000 # on a busy machine, a netd restart may outlast the default lease

@@ -3,18 +3,15 @@
 # Verifies that an image that release 0.2 has started migrates in both directions and is restored from its
 # checkpoint, and that a node with that release gets no application whose PID 1 or host name it would lose.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/lib.sh"
+. "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
-export STAGE=$TEST_O/released/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of the released version"
+start_with_release released
 cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
 images_begin busybox
-root=/proc/$(cat "$NETDIR/holder")/root
-(cd "$TEST_TOP" && scripts/install install "$TEST_O/manifest" "$root/proc/$(cat "$root/mnt/n1/init")/root")
-restart_netd n1
+upgrade n1
 
 # travels APP: the application runs on n2 with the layout of release 0.2.
 travels()

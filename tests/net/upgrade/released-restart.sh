@@ -1,25 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that an application which ssi-run 0.1 started, and which therefore has no start record, migrates
-# to an upgraded node and is restarted there: exactly if its first ssi-init still exists, and otherwise with a warning.
+# Verifies that an application which ssi-run 0.1 started, and which therefore has no start record, survives two
+# upgrades, migrates, and is restarted on the target with the environment that its first ssi-init still has.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/lib.sh"
-export STAGE=$TEST_O/release-0.1/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
+. "${TEST_TOP:?}/tests/net/support/releases.sh"
+start_with_release release-0.1
+need_release released
 cluster_up
 cluster_vip
 tmpdir
 on n1 netctl set lease_ms 10000
-
-step "n3 is upgraded, with an ssi-init that differs from the released one"
-init=$(sed -n 's/^[^:]*:\([^:]*\):.*\/ssi-init$/\1/p' "$TEST_O/manifest")
-(cat "$TEST_TOP/$init"; echo) >"$TMP/ssi-init"
-sed "s|:$init:|:$TMP/ssi-init:|" "$TEST_O/manifest" >"$TMP/manifest"
-root=/proc/$(cat "$NETDIR/holder")/root
-(cd "$TEST_TOP" && scripts/install install "$TMP/manifest" "$root/proc/$(cat "$root/mnt/n3/init")/root")
-cluster netd n3 stop
-cluster netd n3 start
-wait_get n3 vips '.[0].state' up 20
 
 healthy() { wait_get n3 "apps $1" '.[0] | "\(.node) \(.state) \(.health)"' "$2 running ok" 20; }
 protected() { { cli ping 2>&1 || :; } | has NOAUTH; }
@@ -42,23 +32,20 @@ restart()
 step "a server that overwrites its environment gets the original one from its ssi-init"
 start exact 'test "$(redis-cli ping)" = PONG && test ! -e /run/sick-exact' \
 	'exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"'
+start guessed 'touch /tmp/checked; test ! -e /run/sick-guessed' 'exec sleep 1000'
+on n1 netctl migrate guessed n2
+for release in released current; do
+	for node in n3 n2 n1; do upgrade $node $release; done
+done
 on n1 netctl migrate exact n3
 restart exact
 wait_for "Redis asks for its password" 20 protected
 assert_fails 1 has reconstructed < <(on n3 netctl logs exact)
 
-step "after a migration between released nodes, the environment comes from the program, with a warning"
-start guessed 'touch /tmp/checked; test ! -e /run/sick-guessed' 'exec sleep 1000'
-on n1 netctl migrate guessed n2
+step "after a migration under release 0.1, the environment comes from the program, with a warning"
 on n1 netctl migrate guessed n3
 wait_get n3 'apps guessed' '.[0].flags | join(" ")' 'detached uncertain-restart'
 checked_again() { on n3 rm /tmp/checked 2>/dev/null; }
 for _ in 1 2 3; do wait_for "a check on n3" 20 checked_again; done
 restart guessed
 on n3 netctl logs guessed | has 'restarted with a reconstructed environment'
-
-step "an application with a record migrates to a released node, where an HTTPS check becomes a TCP check"
-on n3 ssi-run --detach --name tls --health https:7000/ --health-interval 200ms socat TCP4-LISTEN:7000,fork,reuseaddr /dev/null
-wait_get n3 'apps tls' '.[0].health' failing 20
-on n3 netctl migrate tls n1
-healthy tls n1

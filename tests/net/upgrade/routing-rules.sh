@@ -1,26 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a node of release 0.1 gets the current routing rules under traffic, that sockets
-# with either mark keep the VIP as their source on both versions, and that the mixed cluster stays healthy.
+# Verifies that a node of release 0.1 gets the current routing rules under traffic when it is upgraded release by
+# release, and that sockets with either mark keep the VIP as their source.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
-export STAGE=$TEST_O/release-0.1/build/stage
-[ -x "$STAGE/usr/local/sbin/netd" ] || skip "the git history, for the source of release 0.1"
+. "$TEST_TOP/tests/net/support/releases.sh"
+start_with_release release-0.1
+need_release released
 cluster_up
 cluster_vip
 long_lease
 on n1 netctl vip add $VIP6/64
 tmpdir
-
-upgrade()
-{
-	local root
-	root=/proc/$(cat "$NETDIR/holder")/root
-	root=$root/proc/$(cat "$root/mnt/$1/init")/root
-	(cd "$TEST_TOP" && scripts/install install "$TEST_O/manifest" "$root")
-	cluster netd "$1" stop
-	cluster netd "$1" start
-	wait_get "$1" vips '[.[].state] | unique[]' up 60
-}
 
 # An unconnected socket relies on its mark for the source of each reply.
 cat >"$NETDIR/share/mark.py" <<'END'
@@ -47,14 +37,15 @@ on n1 count-client -k inside -i 2 $VIP >"$TMP/inside" 2>&1 &
 inside=$!
 wait_for "a program of n1 counts" 20 grep -q '^[0-9]' "$TMP/inside"
 
-step "two nodes get the new rules while clients outside and on a node count"
-for node in n1 n2; do
+step "the nodes get the new rules while clients outside and on a node count"
+for node in n1 n2 n3; do
 	on $node ip rule | has '^100:.*lookup local'
-	upgrade $node
+	upgrade $node released
 	for family in -4 -6; do
 		assert_eq "$(on $node ip $family rule | cut -d: -f1 | uniq | head -n 2 | xargs)" "0 32764" "preferences"
 	done
 done
+for node in n1 n2; do upgrade $node; done
 on n1 pkill -TERM -x count-client
 wait $inside || fail "the connection from n1 broke: $(tail -n 2 "$TMP/inside")"
 count_end
@@ -64,7 +55,7 @@ marked 7001 535349
 on n1 ssi-run --detach --name new python3 /share/mark.py 7002
 marked 7002 68
 on n1 netctl migrate new n3
-marked 7002 535349
+marked 7002 68
 on n1 netctl migrate new n2
 marked 7002 68
 

@@ -25,9 +25,11 @@ wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 
 step "rolling upgrade to the next version"
+level=$(get n1 nodes 'map(.level) | unique[]')
 for n in n3 n2 n1; do
 	as next $n
 	up_is n1 3
+	wait_get n1 nodes ".[] | select(.node == \"$n\").level" $((level + 1))
 	wait_get n2 "ports :6379" '.[0].node' n2
 	on n1 netctl port add :7000 node $n
 	wait_get n3 "ports :7000" '.[0].node' $n 5

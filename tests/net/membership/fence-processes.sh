@@ -19,7 +19,13 @@ writer()
 writes() { [ "$(grep -cs "^$1 " "$journal")" -gt "${2:-0}" ]; }
 frozen() { on "$1" grep -q 'frozen 1' /sys/fs/cgroup/ssi.slice/cgroup.events; }
 no_writer() { ! on "$1" pgrep -f share/journal >/dev/null; }
-all_up() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' 3 30; }
+# A node is listed as up before it has a lease.
+all_up()
+{
+	local node
+	wait_get "$1" nodes '[.[] | select(.state == "up")] | length' 3 30
+	for node in n1 n2 n3; do wait_get $node status '.[0].state' up 30; done
+}
 
 # replaced OLD NEW FAULT REPAIR: the writer on OLD never writes after the standby on NEW has started.
 replaced()

@@ -134,7 +134,7 @@ int ckpt_dump(struct ckpt_job *j)
 		criu_raise_priority(&criu);
 		j->frozen_at_ms = realtime_ms();
 	}
-	/* CRIU freezes all processes. The downtime begins here. */
+	/* CRIU freezes all processes here. */
 	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);

@@ -31,7 +31,7 @@ bool ckpt_all_traced(const pid_t *pids);
 #define CKPT_RT_PRIORITY	2
 /* Boosts all threads to CKPT_RT_PRIORITY_FROZEN, or removes the boost. */
 void ckpt_rt_priority(const pid_t *pids, bool on);
-/* Prefaults the caller's stack and heap before the downtime begins. */
+/* Prefaults the caller's stack and heap before the freeze begins. */
 void ckpt_prefault(void);
 /*
  * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_threads_save() writes

@@ -176,7 +176,7 @@ static void let_init_join(const struct ckpt_job *j)
 {
 	static char stack[16384] __attribute__((aligned(16)));
 
-	if (j->root != j->init) /* copying the address space would add to the downtime */
+	if (j->root != j->init) /* copying the address space would add to the freeze */
 		clone(exit_at_once, stack + sizeof(stack), CLONE_PARENT | CLONE_VM | CLONE_FILES | SIGCHLD,
 		      NULL);
 }

@@ -5,7 +5,7 @@
  * is a separate BPF object because some kernels lack TCP iterators.
  *
  * The listeners come first. If none of them has a request, a record with family 0 tells the reader to stop,
- * because visiting thousands of connections would add milliseconds to the downtime.
+ * because visiting thousands of connections would add milliseconds to the freeze.
  */
 #include "vmlinux.h"
 

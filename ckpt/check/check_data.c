@@ -220,7 +220,7 @@ static void check_directory(const char *name, const char *real)
 		check_note(
 			&survey.check, 0, -1, real,
 			"the application watches reads on this file system with fanotify, so the directory "
-			"is not examined, and all of it is copied during the downtime",
+			"is not examined, and all of it is copied during the freeze",
 			"put the watched files on another file system if downtime matters");
 		break;
 	case DATA_READS_GUARDED:

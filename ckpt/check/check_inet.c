@@ -13,6 +13,7 @@
 
 #include "ckpt/check/check.h"
 #include "ckpt/proc/diag.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/util/grow.h"
 
 #ifndef IPPROTO_MPTCP
@@ -21,14 +22,6 @@
 #define TIME_WAIT 6 /* TCP_TIME_WAIT, which these headers do not define */
 
 /* ---- options ---------------------------------------------------------------------------------- */
-
-static int option(int fd, int level, int name)
-{
-	int value = -1;
-	socklen_t len = sizeof(value);
-
-	return getsockopt(fd, level, name, &value, &len) < 0 ? -1 : value;
-}
 
 /* ---- TCP ------------------------------------------------------------------------------------------ */
 
@@ -122,7 +115,7 @@ static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
 
 void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
 {
-	int protocol = option(fd, SOL_SOCKET, SO_PROTOCOL);
+	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
 
 	if (protocol == IPPROTO_MPTCP) {
 		check_refuse_fd(c, f, "an MPTCP socket cannot be migrated",

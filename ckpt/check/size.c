@@ -10,7 +10,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/open_sockets.h"
 
-#define FEW_FDS 32 /* so few connections hardly change the downtime */
+#define FEW_FDS 32 /* so few connections hardly change the freeze */
 
 static struct size {
 	json_int_t processes, threads, mappings, descriptors, connections;

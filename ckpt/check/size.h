@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Counts what the downtime of a migration depends on. netd estimates the downtime from these numbers. */
+/* Counts what the freeze of a migration depends on. netd estimates the freeze from these numbers. */
 #ifndef SSI_CKPT_SIZE_H
 #define SSI_CKPT_SIZE_H
 

@@ -58,7 +58,7 @@ int criu_until(struct criu *c, const char *point);
  * its socket. Returns 0 once the processes run.
  */
 int criu_resume(int sock);
-/* Gives CRIU real-time priority from now on, because its run time counts as downtime. */
+/* Gives CRIU real-time priority from now on, because its run time counts towards the freeze. */
 void criu_raise_priority(const struct criu *c);
 /*
  * `err` is 0 or the error of the failed step. On error, restored processes are killed and dumped processes

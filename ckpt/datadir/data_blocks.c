@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Block-level pre-copy of large files, so that changing one page of a 1 GB database costs downtime for only
+ * Block-level pre-copy of large files, so that changing one page of a 1 GB database lengthens the freeze by only
  * that page. The source keeps a checksum of every block, computed from the bytes actually sent. It
  * therefore knows what the target has even if the program wrote during the read, and sends the differing
  * blocks in the next iteration. Holes are preserved. Files that have more than content, owner, mode and

@@ -67,7 +67,7 @@ static struct timespec timespec_of(int64_t ns)
 	return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
 }
 
-/* Returns true for an armed timer whose deadline is a time of day. The downtime must not postpone it. */
+/* Returns true for an armed timer whose deadline is a time of day. The freeze must not postpone it. */
 static bool follows_wall_clock(struct rpc_reader timer)
 {
 	uint64_t clock = criu_field(timer, TIMER_CLOCK).value;

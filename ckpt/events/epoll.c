@@ -20,7 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 
-#define EDGES_MAX 256 /* each entry adds four system calls to the downtime */
+#define EDGES_MAX 256 /* each entry adds four system calls to the freeze */
 
 enum epoll_field { EPOLL_TARGET = 4 };
 enum target_field { TARGET_FD = 2, TARGET_EVENTS = 3 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Recreates connections with TCP_REPAIR. Each system call here is made thousands of times during the
- * downtime, so values that a new socket has anyway are not set.
+ * freeze, so values that a new socket has anyway are not set.
  */
 #include "ckpt/fastpath/build.h"
 
@@ -10,7 +10,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/lender.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/clock.h"
 
 #define CLOCK_MARGIN_MS 600   /* allowance for clock skew between nodes */
@@ -130,20 +131,14 @@ static int bind_local(int fd, const struct tcp_export_state *s)
 	return err ?: set_int_option(fd, SOL_IP, IP_FREEBIND, 0);
 }
 
-static int set_sequence(int fd, unsigned int queue, uint32_t seq)
-{
-	return set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, queue)
-		       ?: set_int_option(fd, SOL_TCP, TCP_QUEUE_SEQ, seq);
-}
-
 /* Leaves the receive queue selected. */
 static int connect_silently(int fd, const struct tcp_export_state *s)
 {
 	union address remote = make_address(s, s->remote, s->remote_port);
 	int err = repair_begin(fd) ?: bind_local(fd, s);
 
-	err = err ?: set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
-	err = err ?: set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
+	err = err ?: repair_set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
+	err = err ?: repair_set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
 	if (err)
 		return err;
 	return connect(fd, &remote.any, sizeof(remote)) < 0 ? -errno : 0;
@@ -185,8 +180,7 @@ static int fill_queues(int fd, const struct tcp_export_state *s, const char *dat
 
 	if (err || !s->unacked)
 		return err;
-	return set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE)
-		       ?: fill_queue(fd, data + s->unread, s->unacked);
+	return repair_select(fd, TCP_SEND_QUEUE) ?: fill_queue(fd, data + s->unread, s->unacked);
 }
 
 static int set_windows(int fd, const struct tcp_export_state *s)

@@ -13,8 +13,9 @@
 
 #include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/lender.h"
 #include "ckpt/proc/peers.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
@@ -161,9 +162,9 @@ static bool peek_unacked(int fd, const struct tcp_export_state *s, char *to)
 
 	if (repair_begin(fd) < 0)
 		return false;
-	if (set_int_option(fd, SOL_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE) == 0)
+	if (repair_select(fd, TCP_SEND_QUEUE) == 0)
 		n = recv(fd, queue, sizeof(queue), MSG_PEEK | MSG_DONTWAIT);
-	repair_end(fd, s);
+	repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
 	if (n < (ssize_t)s->unacked || n == sizeof(queue))
 		return false;
 	memcpy(to, queue + n - s->unacked, s->unacked);

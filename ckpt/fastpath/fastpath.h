@@ -58,7 +58,7 @@ int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 int fastpath_silence(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 void fastpath_unsilence(const pid_t *pids, const char *dir);
 
-/* Sockets that are missing later are created during the downtime. */
+/* Sockets that are missing later are created during the freeze. */
 void fastpath_restore_prepare(struct fastpath_sockets expected);
 /* Optional: waits for the image to arrive in `dir`, and works on it until the fd `until` is readable. */
 void fastpath_restore_early(const char *dir, enum ckpt_tcp tcp, int until);

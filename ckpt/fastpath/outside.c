@@ -6,8 +6,9 @@
 
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/lender.h"
 #include "ckpt/proc/fds.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/loaders/open_sockets.h"
 
@@ -166,6 +167,11 @@ static int silence_socket(int fd, const struct tcp_export_state *s)
 	return repair_begin(fd);
 }
 
+static int leave_repair(int fd, const struct tcp_export_state *s)
+{
+	return repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
+}
+
 int fastpath_silence(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
@@ -185,5 +191,5 @@ void fastpath_unsilence(const pid_t *pids, const char *dir)
 	_image_ im;
 
 	if (fastpath_image_open(&im, dir) == 0)
-		each_socket(&im, pids, repair_end);
+		each_socket(&im, pids, leave_repair);
 }

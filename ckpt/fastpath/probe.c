@@ -27,8 +27,9 @@
 #include "ckpt/criu/criu.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/lender.h"
 #include "ckpt/processes.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/proto/fastpath_probe.h"
 
 #define IMAGES	       "/run/netssi" /* replaced by a private tmpfs */

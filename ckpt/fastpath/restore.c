@@ -18,8 +18,9 @@
 
 #include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
-#include "ckpt/fastpath/repair.h"
+#include "ckpt/fastpath/lender.h"
 #include "ckpt/processes.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/conns.h"
 
 #define THREADS_MAX 3  /* more would contend for the lock of the port */
@@ -55,7 +56,7 @@ void fastpath_restore_prepare(struct fastpath_sockets expected)
 		while (s->fd && s->n < n && (s->fd[s->n] = builder_new_socket(ipv6)) >= 0)
 			s->n++;
 	}
-	/* The source waits for these sockets. Everything from here on is part of the downtime. */
+	/* The source waits for these sockets. Everything from here on is part of the freeze. */
 	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority);
 }
 
@@ -287,7 +288,7 @@ static int release(struct builder *b, int fd, const struct fastpath_connection *
 {
 	(void)b;
 	if (connections == CKPT_TCP_IMAGES)
-		repair_end(fd, &c->state);
+		repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
 		set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
 	close(fd);

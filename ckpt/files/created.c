@@ -77,12 +77,7 @@ static pid_t find_init(const pid_t *pids)
 
 static bool send_request(int sock, const int *fds, int n)
 {
-	FDPASS_BUFFER(control, 2);
-	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &byte, .msg_iovlen = 1};
-
-	fdpass_put(&msg, control.buf, fds, n);
-	return sendmsg(sock, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) == 1;
+	return fdpass_send(sock, "", 1, fds, n, MSG_DONTWAIT) == 1;
 }
 
 /* json_loadfd() would read one byte per system call. */

@@ -248,23 +248,6 @@ static void handle_event(struct fanotify_event_metadata *event)
 
 /* ---- the connection to ssi-tmpwatch ---- */
 
-/* Fds that did not arrive are -1. */
-static void receive_fds(int sock, int fds[2], int flags)
-{
-	FDPASS_BUFFER(control, 2);
-	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &byte,
-			     .msg_iovlen = 1,
-			     .msg_control = control.buf,
-			     .msg_controllen = sizeof(control.buf)};
-	ssize_t n = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC | flags);
-	struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
-
-	fds[0] = fds[1] = -1;
-	if (c)
-		memcpy(fds, CMSG_DATA(c), MIN(2 * sizeof(*fds), c->cmsg_len - CMSG_LEN(0)));
-}
-
 /* Without a reader, the group would only collect events. */
 static void disconnect(struct created_shared *s)
 {
@@ -280,7 +263,7 @@ static void connect_to_watcher(struct created_shared *s)
 	int fds[TMPWATCH_FDS];
 
 	s->events = tmpwatch_connect(WATCHER_S);
-	receive_fds(s->events, fds, 0);
+	fdpass_recv(s->events, &(char){0}, 1, fds, 2, 0);
 	s->fanotify = fds[0];
 	s->busy = fds[1];
 	if (s->busy < 0)
@@ -352,7 +335,7 @@ static void handle_request(int sock)
 {
 	int fds[2];
 
-	receive_fds(sock, fds, MSG_DONTWAIT);
+	fdpass_recv(sock, &(char){0}, 1, fds, 2, MSG_DONTWAIT);
 	if (fds[0] < 0)
 		return;
 	if (fds[1] < 0)

@@ -238,7 +238,7 @@ void runfiles_put_closed(struct runfiles *b, struct check *c)
 
 /*
  * The search for outside users (runfiles_in_use.c) is not repeated here, because scanning every process on
- * the node would add to downtime. A file that another process has opened since the check is left in place for
+ * the node would add to the freeze. A file that another process has opened since the check is left in place for
  * that process (ckpt_runfiles_leave()).
  */
 void runfiles_put(struct runfiles *b, const struct ckpt_file *f)

@@ -21,7 +21,7 @@
 #define RUNFILES_FILE	  "belongings"		 /* in the image directory: {PATH: attributes} */
 #define RUNFILES_CONTENTS RUNFILES_FILE ".data"	 /* concatenated file contents */
 #define RUNFILES_NAMES	  RUNFILES_FILE ".names" /* files renamed on the target; see paths.c */
-#define RUNFILES_MAX	  (16 << 20)		 /* total bytes; limited because copying adds to downtime */
+#define RUNFILES_MAX	  (16 << 20)		 /* total bytes; limited because copying adds to the freeze */
 
 /*
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.

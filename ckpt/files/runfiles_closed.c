@@ -14,7 +14,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
-#define FILES_MAX 4096 /* each adds about 0.1 ms to the downtime */
+#define FILES_MAX 4096 /* each adds about 0.1 ms to the freeze */
 #define USE_DATA  "have the application write to a directory of its own, and pass that to ssi-run --data"
 
 /* A restore stages a data directory as DIR.netssi and leaves DIR.netssi-N, DIR.moved or DIR.before behind. */

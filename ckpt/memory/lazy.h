@@ -20,7 +20,7 @@
 bool ckpt_lazy_works(void);
 
 /*
- * Process the pre-copy iteration in `dir` so that downtime does not grow with the number of iterations. The
+ * Process the pre-copy iteration in `dir` so that the freeze does not grow with the number of iterations. The
  * source calls ckpt_lazy_round_sent() after sending it, to flatten the pagemap so that earlier iterations are
  * no longer needed. The target calls ckpt_lazy_round_received() to record where each page is stored. Both
  * return 0 or -errno; a failure only makes the migration slower.

@@ -26,6 +26,7 @@
 
 #include "ckpt/memory/lazy_space.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fdpass.h"
 
 #define SOCKET	  "lazy-pages.socket" /* name expected by CRIU */
 #define ALL_RUN	  0x52535446	      /* CRIU's "restore finished" magic */
@@ -47,26 +48,10 @@ struct server {
 
 static int receive_fd(int sock)
 {
-	union {
-		char buf[CMSG_SPACE(sizeof(int))];
-		struct cmsghdr align;
-	} control;
-	char byte;
-	struct iovec iov = {&byte, 1};
-	struct msghdr msg = {.msg_iov = &iov,
-			     .msg_iovlen = 1,
-			     .msg_control = control.buf,
-			     .msg_controllen = sizeof(control.buf)};
-	struct cmsghdr *c;
 	int fd;
 
-	if (recvmsg(sock, &msg, MSG_CMSG_CLOEXEC) <= 0)
-		return -EPROTO;
-	c = CMSG_FIRSTHDR(&msg);
-	if (!c || c->cmsg_type != SCM_RIGHTS)
-		return -EPROTO;
-	memcpy(&fd, CMSG_DATA(c), sizeof(fd));
-	return fd;
+	fdpass_recv(sock, &(char){0}, 1, &fd, 1, 0);
+	return fd < 0 ? -EPROTO : fd;
 }
 
 /* Drops real-time priority once the restored processes run, so that they are not starved. */

@@ -6,7 +6,7 @@
  * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
  *   block and makes them fail with EINTR.
  * - epoll_wait(), semop(), sigtimedwait() and socket calls with a timeout fail with EINTR after any stop.
- * - CRIU rewinds all other calls to their syscall instruction. A signal that arrives during the downtime then
+ * - CRIU rewinds all other calls to their syscall instruction. A signal that arrives during the freeze then
  *   runs its handler without interrupting the call, and pause() never returns.
  *
  * Each call is noted before CRIU changes the thread. Just before CRIU detaches, the thread is put back into
@@ -86,7 +86,7 @@ void blocked_call_note(pid_t tid)
 		tracee_save(BLOCKED_CALLS_FILE, &call, sizeof(call));
 }
 
-/* The application's monotonic clock does not count the downtime, so the remaining times do not either. */
+/* The application's monotonic clock does not count the freeze, so the remaining times do not either. */
 static void load_saved_calls(void)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);

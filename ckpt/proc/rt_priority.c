@@ -60,7 +60,7 @@ static void prefault_pages(volatile char *room, size_t size)
 
 /*
  * Prefaults stack and heap. The first touch of a page often costs more than the work done with it, and a
- * freshly forked worker would pay that cost during the downtime.
+ * freshly forked worker would pay that cost during the freeze.
  */
 void ckpt_prefault(void)
 {

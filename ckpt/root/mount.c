@@ -431,7 +431,7 @@ static int mount_proc_of(pid_t program, unsigned long flags)
 
 	if (err)
 		return err;
-	/* Copying the address space would add to the downtime. */
+	/* Copying the address space would add to the freeze. */
 	child = clone(mount_own_proc, stack + sizeof(stack), CLONE_VM | CLONE_FILES | CLONE_VFORK | SIGCHLD,
 		      &flags);
 	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)

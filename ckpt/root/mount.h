@@ -24,7 +24,7 @@
 #define ROOT_FILES  "rootfs"
 #define ROOT_CONFIG "config.json" /* the OCI image configuration */
 
-/* Mounts the parts that do not depend on migrated directories. A restore does this before the downtime. */
+/* Mounts the parts that do not depend on migrated directories. A restore does this before the freeze. */
 int root_prepare(char error[CKPT_ERROR_MAX]);
 /* Assembles the root once the writable layer and the volumes are in place. */
 int root_mount(char error[CKPT_ERROR_MAX]);

@@ -16,12 +16,8 @@
 #include "bpf/loopback/loopback_datagram.h"
 #include "ckpt/sockets/replay.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/util/cleanup.h"
-
-static void set_option(int fd, int level, int name, int value)
-{
-	setsockopt(fd, level, name, &value, sizeof(value));
-}
 
 /*
  * Opens a raw socket that reproduces the datagram's IP header. The UDP checksum is omitted except for IPv6,
@@ -37,14 +33,14 @@ static int open_raw(const struct queued *q)
 
 	if (fd < 0 || bind(fd, (struct sockaddr *)&from, len) < 0)
 		return -errno;
-	set_option(fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
+	sockopt_set(fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
 	if (six) {
-		set_option(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check));
-		set_option(fd, IPPROTO_IPV6, IPV6_TCLASS, q->tos);
-		set_option(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, q->ttl);
+		sockopt_set(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check));
+		sockopt_set(fd, IPPROTO_IPV6, IPV6_TCLASS, q->tos);
+		sockopt_set(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, q->ttl);
 	} else {
-		set_option(fd, IPPROTO_IP, IP_TOS, q->tos);
-		set_option(fd, IPPROTO_IP, IP_TTL, q->ttl);
+		sockopt_set(fd, IPPROTO_IP, IP_TOS, q->tos);
+		sockopt_set(fd, IPPROTO_IP, IP_TTL, q->ttl);
 	}
 	return take_fd(fd);
 }

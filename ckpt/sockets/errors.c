@@ -17,6 +17,7 @@
 #include "ckpt/sockets/inject.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 
 #define DELIVERY_MS 200 /* loopback packets normally arrive before sendto() returns */
@@ -108,7 +109,7 @@ int tcp_error_save(struct sockets *s, const struct ckpt_fd *f)
 		return -ENOMEM;
 	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
-	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */
+	repair_select(fd, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */
 	n = recv(fd, data, (size_t)bytes, MSG_PEEK | MSG_DONTWAIT);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, offset);
 	if (n > 0)
@@ -139,20 +140,14 @@ static int open_silent_peer(struct endpoint *at)
 	return take_fd(fd);
 }
 
-static bool set_first_seq(int fd, int queue)
-{
-	return sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, queue) &&
-	       sockopt_set(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, FIRST_SEQ);
-}
-
 /* Undoes the shutdown that CRIU has restored. The socket stays in repair mode. */
 static int start_over(int fd)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 
-	if (!sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
-	    connect(fd, &none, sizeof(none)) < 0 || !set_first_seq(fd, TCP_SEND_QUEUE) ||
-	    !set_first_seq(fd, TCP_RECV_QUEUE))
+	if (repair_begin(fd) < 0 || connect(fd, &none, sizeof(none)) < 0 ||
+	    repair_set_sequence(fd, TCP_SEND_QUEUE, FIRST_SEQ) < 0 ||
+	    repair_set_sequence(fd, TCP_RECV_QUEUE, FIRST_SEQ) < 0)
 		return -errno;
 	sockopt_get(fd, SOL_SOCKET, SO_ERROR);
 	return 0;
@@ -173,7 +168,7 @@ static int fail_handshake(int fd, struct flow *f, int error, const struct icmp_e
 {
 	int err;
 
-	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	repair_end(fd, false);
 	err = connect_flow(fd, f);
 	if (err)
 		return err;
@@ -200,9 +195,9 @@ static int queue_received(int fd, const uint8_t *data, size_t len)
 static int reset_connection(int fd, struct flow *f, const struct record *r, const uint8_t *data)
 {
 	int err = connect_flow(fd, f) ?: queue_received(fd, data, r->len);
-	uint32_t next = (uint32_t)sockopt_get(fd, IPPROTO_TCP, TCP_QUEUE_SEQ);
+	uint32_t next = repair_sequence(fd);
 
-	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	repair_end(fd, false);
 	if (r->error == EPIPE)
 		inject_segment(f, TH_FIN | TH_ACK, next++, FIRST_SEQ);
 	return inject_segment(f, TH_RST, next, 0) ?: err;
@@ -244,7 +239,7 @@ int tcp_error_restore(int fd, const struct record *r, const uint8_t *data)
 
 	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
 	err = cause_tcp_error(fd, r, data);
-	sockopt_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	repair_end(fd, false);
 	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, reuse > 0); /* repair mode has changed it */
 	fcntl(fd, F_SETFL, flags);
 	bind_interface(fd, interface);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
 
 #define HOPS	   64
@@ -55,28 +56,20 @@ static void prepend_ip(struct packet *p, const struct in6_addr *from, const stru
 	p->ipv4 ? prepend(p, &four, sizeof(four)) : prepend(p, &six, sizeof(six));
 }
 
-static uint32_t add_words(uint32_t sum, const uint8_t *data, size_t len)
-{
-	for (size_t i = 0; i < len; i++)
-		sum += i % 2 ? data[i] : (uint32_t)data[i] << 8;
-	return sum;
-}
-
 /* Stores the checksum at offset `at`. Only ICMP for IPv4 has no pseudo-header. */
 static void set_checksum(struct packet *p, size_t at, const struct in6_addr *from, const struct in6_addr *to,
 			 uint8_t protocol)
 {
-	uint32_t sum = add_words(0, front(p), p->len);
 	size_t skip = p->ipv4 ? 12 : 0;
+	uint32_t sum = 0;
+	uint16_t check;
 
 	if (protocol != IPPROTO_ICMP) {
-		sum = add_words(sum + protocol + (uint32_t)p->len, from->s6_addr + skip, 16 - skip);
-		sum = add_words(sum, to->s6_addr + skip, 16 - skip);
+		sum = checksum_add(protocol + (uint32_t)p->len, from->s6_addr + skip, 16 - skip);
+		sum = checksum_add(sum, to->s6_addr + skip, 16 - skip);
 	}
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	front(p)[at] = (uint8_t)(~sum >> 8);
-	front(p)[at + 1] = (uint8_t)~sum;
+	check = checksum_end(sum, front(p), p->len);
+	memcpy(front(p) + at, &check, sizeof(check));
 }
 
 /*

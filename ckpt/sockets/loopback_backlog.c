@@ -29,8 +29,11 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/write_all.h"
 
 #define CONNECT_MS 200 /* the listener is local, and its backlog had space */
 
@@ -63,11 +66,6 @@ static int get_option(int fd, int level, int name)
 	socklen_t len = sizeof(value);
 
 	return getsockopt(fd, level, name, &value, &len) < 0 ? 0 : value;
-}
-
-static bool set_option(int fd, int level, int name, int value)
-{
-	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
 /* ---- finding the client socket ---- */
@@ -128,11 +126,10 @@ static int read_rest(struct caller *c)
 	int all = 0;
 
 	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 || ioctl(c->fd, SIOCOUTQ, &all) < 0 ||
-	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
-	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_SEND_QUEUE))
+	    repair_begin(c->fd) < 0 || repair_select(c->fd, TCP_SEND_QUEUE) < 0)
 		return -errno;
 	c->fin = info.tcpi_state != TCP_ESTABLISHED;
-	end = (uint32_t)get_option(c->fd, IPPROTO_TCP, TCP_QUEUE_SEQ) - c->fin;
+	end = repair_sequence(c->fd) - c->fin;
 	if ((int32_t)(end - come) <= 0)
 		return 0;
 	if (info.tcpi_state == TCP_FIN_WAIT1)
@@ -169,10 +166,9 @@ static int disconnect_silently(const struct caller *c)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 
-	if (!set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON) ||
-	    (connect(c->fd, &none, sizeof(none)) < 0 && errno != ENOTCONN) ||
+	if (repair_begin(c->fd) < 0 || (connect(c->fd, &none, sizeof(none)) < 0 && errno != ENOTCONN) ||
 	    (!has_port(c) && bind(c->fd, (const struct sockaddr *)&c->own, size_of(&c->own)) < 0) ||
-	    !set_option(c->fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP))
+	    repair_end(c->fd, false) < 0)
 		return -errno;
 	get_option(c->fd, SOL_SOCKET, SO_ERROR); /* clear the error left by the disconnect */
 	return 0;
@@ -184,27 +180,14 @@ static int connect_client(const struct caller *c)
 	struct pollfd p = {.fd = c->fd, .events = POLLOUT};
 	int mark = get_option(c->fd, SOL_SOCKET, SO_MARK), err;
 
-	set_option(c->fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
+	sockopt_set(c->fd, SOL_SOCKET, SO_MARK, LOOPBACK_MARK_RESENT);
 	err = connect(c->fd, (const struct sockaddr *)&c->peer, size_of(&c->peer)) < 0 ? -errno : 0;
-	set_option(c->fd, SOL_SOCKET, SO_MARK, mark);
+	sockopt_set(c->fd, SOL_SOCKET, SO_MARK, mark);
 	if (err != -EINPROGRESS)
 		return err;
 	if (poll(&p, 1, CONNECT_MS) != 1)
 		return -ETIMEDOUT;
 	return -get_option(c->fd, SOL_SOCKET, SO_ERROR);
-}
-
-static int send_all(int fd, const uint8_t *data, size_t len)
-{
-	while (len) {
-		ssize_t n = send(fd, data, len, MSG_DONTWAIT | MSG_NOSIGNAL);
-
-		if (n <= 0)
-			return n < 0 ? -errno : -EPIPE;
-		data += n;
-		len -= (size_t)n;
-	}
-	return 0;
 }
 
 /* Enlarges the send buffer temporarily so that all data fits without blocking. */
@@ -213,10 +196,11 @@ static int resend_data(const struct caller *c, const uint8_t *data)
 	int size = get_option(c->fd, SOL_SOCKET, SO_SNDBUF),
 	    lock = get_option(c->fd, SOL_SOCKET, SO_BUF_LOCK), err;
 
-	set_option(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 4);
-	err = send_all(c->fd, data, c->q.len) ?: send_all(c->fd, c->rest, c->rest_len);
-	set_option(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, size / 2);
-	set_option(c->fd, SOL_SOCKET, SO_BUF_LOCK, lock);
+	sockopt_set(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 4);
+	err = send_all(c->fd, data, c->q.len, MSG_DONTWAIT)
+		      ?: send_all(c->fd, c->rest, c->rest_len, MSG_DONTWAIT);
+	sockopt_set(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, size / 2);
+	sockopt_set(c->fd, SOL_SOCKET, SO_BUF_LOCK, lock);
 	return err ?: (c->fin && shutdown(c->fd, SHUT_WR) < 0 ? -errno : 0);
 }
 
@@ -255,7 +239,7 @@ static void release_client(struct caller *c)
 		return;
 	if (c->flags) {
 		fcntl(c->fd, F_SETFL, c->flags);
-		set_option(c->fd, SOL_SOCKET, SO_REUSEADDR, c->reuse == 1);
+		sockopt_set(c->fd, SOL_SOCKET, SO_REUSEADDR, c->reuse == 1);
 	}
 	close(c->fd);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Lists the open fds of frozen processes once, for all the steps that need them during the downtime.
+ * Lists the open fds of frozen processes once, for all the steps that need them during the freeze.
  * Examining an fd costs several system calls. Sockets and their properties are therefore listed in bulk by
  * the kernel, and the possibly thousands of connections that ssi_core has exported are skipped.
  */

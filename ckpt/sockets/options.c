@@ -20,6 +20,7 @@
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/reuseport.h"
@@ -427,11 +428,9 @@ static void end_port_sharing(int listener)
 	_close_ int fd = socket(sockopt_get(listener, SOL_SOCKET, SO_DOMAIN), SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_storage at;
 	socklen_t len = sizeof(at);
-	int on = 1;
 
 	/* In repair mode, bind() succeeds on a port that is in use. */
-	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 &&
-	    setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)) == 0)
+	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 && repair_begin(fd) == 0)
 		bind(fd, (struct sockaddr *)&at, len);
 }
 

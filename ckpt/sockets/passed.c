@@ -13,6 +13,7 @@
 
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 
 #define FDS_PER_MESSAGE 253 /* the kernel's SCM_MAX_FD */
@@ -37,11 +38,10 @@ static void activate(int fd, uint32_t advance_ms)
 {
 	struct ckpt_fd own = {.pid = getpid(), .fd = fd, .st.st_mode = S_IFSOCK};
 
-	if (sockopt_get(fd, SOL_TCP, TCP_REPAIR) != 1)
+	if (!repair_is_on(fd))
 		return;
 	ckpt_advance_clock(&(struct ckpt_open){&own, 1}, advance_ms);
-	sockopt_set(fd, SOL_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
-	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+	repair_end(fd, true);
 }
 
 /* Returns false at the end of the queue. */

@@ -25,6 +25,7 @@
 #include "ckpt/proc/pending_sockets.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/proto/queued.h"
@@ -225,11 +226,6 @@ static void save_datagrams(struct saving *s, int fd)
 
 /* ---- connections ------------------------------------------------------------------------------------- */
 
-static bool tcp_set(int fd, int option, int value)
-{
-	return setsockopt(fd, IPPROTO_TCP, option, &value, sizeof(value)) == 0;
-}
-
 static uint32_t tcp_get(int fd, int option)
 {
 	uint32_t value = 0;
@@ -241,7 +237,7 @@ static uint32_t tcp_get(int fd, int option)
 
 static uint32_t next_seq(int fd, int queue)
 {
-	return tcp_set(fd, TCP_REPAIR_QUEUE, queue) ? tcp_get(fd, TCP_QUEUE_SEQ) : 0;
+	return repair_select(fd, queue) < 0 ? 0 : repair_sequence(fd);
 }
 
 static void read_negotiated(struct queued *q, int fd, const struct tcp_info *info)
@@ -298,14 +294,14 @@ static bool save_connection(struct saving *s, int fd)
 	if (getsockname(fd, (struct sockaddr *)&own, &len) < 0)
 		return false;
 	len = sizeof(peer);
-	if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0 || !tcp_set(fd, TCP_REPAIR, TCP_REPAIR_ON))
+	if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0 || repair_begin(fd) < 0)
 		return false;
 	q.lport = put_sockaddr(&q, q.laddr, &own);
 	q.rport = put_sockaddr(&q, q.raddr, &peer);
 	len = sizeof(info);
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ||
 	    (info.tcpi_state != TCP_ESTABLISHED && info.tcpi_state != TCP_CLOSE_WAIT) ||
-	    !tcp_set(fd, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE) || !(data = read_data(fd, &q.len)))
+	    repair_select(fd, TCP_RECV_QUEUE) < 0 || !(data = read_data(fd, &q.len)))
 		return false;
 	q.fin = info.tcpi_state == TCP_CLOSE_WAIT;
 	read_negotiated(&q, fd, &info);
@@ -322,7 +318,7 @@ static void drop(int fd, bool silent)
 	struct linger reset = {.l_onoff = 1};
 
 	if (!silent) {
-		tcp_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
+		repair_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
 		setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	}
 	close(fd);

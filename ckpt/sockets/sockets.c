@@ -19,22 +19,15 @@
 #include "ckpt/proc/pending_sockets.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
-
-static int int_option(int fd, int level, int option)
-{
-	int value = -1;
-	socklen_t len = sizeof(value);
-
-	return getsockopt(fd, level, option, &value, &len) < 0 ? -1 : value;
-}
 
 static bool is_tcp(int fd)
 {
-	int domain = int_option(fd, SOL_SOCKET, SO_DOMAIN);
+	int domain = sockopt_get(fd, SOL_SOCKET, SO_DOMAIN);
 
 	return (domain == AF_INET || domain == AF_INET6) &&
-	       int_option(fd, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP;
+	       sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP;
 }
 
 static int tcp_state(int fd, struct tcp_info *info)
@@ -98,7 +91,7 @@ int ckpt_backlog(const pid_t *pids)
  */
 static bool has_urgent(int fd)
 {
-	int inline_was = int_option(fd, SOL_SOCKET, SO_OOBINLINE), on = 1, before = 0, all = 0;
+	int inline_was = sockopt_get(fd, SOL_SOCKET, SO_OOBINLINE), on = 1, before = 0, all = 0;
 
 	ioctl(fd, SIOCINQ, &before);
 	setsockopt(fd, SOL_SOCKET, SO_OOBINLINE, &on, sizeof(on));
@@ -161,14 +154,13 @@ int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 static void repair_off(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
-	int off = 0, on = 1;
 
 	(void)arg;
-	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1)
+	if (fd < 0 || !repair_is_on(fd))
 		return;
-	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off));
+	repair_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
 	/* Repair mode clears SO_REUSEADDR, without which a server could not rebind its port. */
-	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 void ckpt_repair_off(const pid_t *pids)
@@ -179,10 +171,9 @@ void ckpt_repair_off(const pid_t *pids)
 static void repair_on(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
-	const int on = 1;
 
 	(void)arg;
-	setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on));
+	repair_begin(fd);
 }
 
 void ckpt_repair_on(const pid_t *pids)
@@ -215,7 +206,7 @@ static void advance_clock(void *arg, const struct ckpt_fd *f)
 	struct tcp_info info;
 	int value;
 
-	if (fd < 0 || int_option(fd, IPPROTO_TCP, TCP_REPAIR) != 1 || tcp_state(fd, &info) < 0)
+	if (fd < 0 || !repair_is_on(fd) || tcp_state(fd, &info) < 0)
 		return;
 	recompute_mss(fd);
 	if (!(info.tcpi_options & TCPI_OPT_TIMESTAMPS))
@@ -223,7 +214,7 @@ static void advance_clock(void *arg, const struct ckpt_fd *f)
 	if (info.tcpi_options & TCPI_OPT_USEC_TS)
 		ticks *= 1000;
 	ticks = (ticks + 1) & ~1u;
-	value = (int)((uint32_t)int_option(fd, IPPROTO_TCP, TCP_TIMESTAMP) + ticks);
+	value = (int)((uint32_t)sockopt_get(fd, IPPROTO_TCP, TCP_TIMESTAMP) + ticks);
 	setsockopt(fd, IPPROTO_TCP, TCP_TIMESTAMP, &value, sizeof(value));
 }
 

@@ -25,6 +25,8 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/pending_sockets.h"
+#include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -93,11 +95,6 @@ static pid_t *pids_if_window_closed(const char *images)
 
 /* ---- sending the window update ---- */
 
-static void set_option(int fd, int level, int name, int value)
-{
-	setsockopt(fd, level, name, &value, sizeof(value));
-}
-
 static int get_option(int fd, int level, int name, int otherwise)
 {
 	socklen_t len = sizeof(otherwise);
@@ -120,7 +117,7 @@ static bool get_window(int fd, struct tcp_repair_window *w)
 static void trigger_ack(int fd)
 {
 	struct tcp_repair_window believed, half, now;
-	uint32_t next = (uint32_t)get_option(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, 0);
+	uint32_t next = repair_sequence(fd);
 	int32_t left;
 	char byte;
 
@@ -142,13 +139,13 @@ static void send_window_update(int fd)
 	int reuse = get_option(fd, SOL_SOCKET, SO_REUSEADDR, 0),
 	    peek = get_option(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
 
-	set_option(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
-	set_option(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON);
-	set_option(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, TCP_RECV_QUEUE);
+	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
+	repair_begin(fd);
+	repair_select(fd, TCP_RECV_QUEUE);
 	trigger_ack(fd);
-	set_option(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
-	set_option(fd, SOL_SOCKET, SO_REUSEADDR, reuse);
-	set_option(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
+	repair_end(fd, false);
+	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, reuse);
+	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
 }
 
 static void update_socket_once(void *arg, const struct ckpt_fd *f)

@@ -86,7 +86,7 @@ int task_range_restore(struct remote *r, const struct task_range *was, __u32 lac
 	for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
 		if (lacks & advice[i].flag)
 			keep_error(&err, remote_call(r, SYS_madvise, start, len, advice[i].advice));
-	/* The policy applies to new pages. Moving the restored ones would lengthen the downtime. */
+	/* The policy applies to new pages. Moving the restored ones would lengthen the freeze. */
 	if (lacks & RANGE_LACKS_POLICY)
 		keep_error(&err, remote_call(r, SYS_mbind, start, len, was->policy,
 					     remote_data(r, &was->policy_nodes, sizeof(was->policy_nodes)),

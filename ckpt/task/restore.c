@@ -54,7 +54,7 @@ static int open_program(unsigned int id)
 	return (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &attr, sizeof(attr));
 }
 
-/* The supervisor has loaded the programs before the downtime. */
+/* The supervisor has loaded the programs before the freeze. */
 static int open_readers(struct restore *s, int images)
 {
 	unsigned int threads, ranges;

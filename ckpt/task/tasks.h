@@ -9,7 +9,7 @@
 #include "ckpt/error.h"
 #include "ckpt/proc/refusal.h"
 
-/* Loads the BPF programs. Both nodes call this before the downtime; later steps report a failure. */
+/* Loads the BPF programs. Both nodes call this before the freeze; later steps report a failure. */
 void ckpt_tasks_prepare(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
 void check_tasks(struct check *c);

@@ -21,7 +21,7 @@ class World:
         self.never_restarted = None  # the node whose netd accumulates the leaks of the whole run
         self.location = {}  # the last known node of each application
         self.turns = {workload.name: threading.Lock() for workload in workloads}  # see actions.migrate
-        self.duration, self.downtime = 0.5, 0.05  # of the last migration, in seconds
+        self.duration, self.freeze = 0.5, 0.05  # of the last migration, in seconds
         self.begin_round()
 
     def begin_round(self):
@@ -60,11 +60,11 @@ class World:
             self.migrated(app, result.objects[0]["node"])
             # The limits keep a migration that a fault has delayed from distorting these values.
             self.duration = min(result.objects[0]["total_ms"] / 1000, 2 * self.duration)
-            self.downtime = min(result.objects[0]["frozen_ms"] / 1000, 2 * self.downtime)
+            self.freeze = min(result.objects[0]["frozen_ms"] / 1000, 2 * self.freeze)
         return result
 
     def begin_migration(self, rng, via, app, target):
-        """Start a migration, and return its thread at a random moment, which is usually within the downtime."""
+        """Start a migration, and return its thread at a random moment, which is usually within the freeze."""
         def run():
             self.migrate(via, app, target)
             watch.terminate()
@@ -72,7 +72,7 @@ class World:
         migration = self.journal.thread(run)
         if rng.random() < DOWNTIME_SHARE:
             any('"moving"' in line and f'"{app}"' in line for line in watch.stdout)
-            time.sleep(rng.choice([0, rng.uniform(0, self.downtime)]))
+            time.sleep(rng.choice([0, rng.uniform(0, self.freeze)]))
         else:
             time.sleep(rng.uniform(0, self.duration))
         watch.terminate()

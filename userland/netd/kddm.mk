@@ -3,4 +3,4 @@
 KDDM_SRCS := $(sort $(wildcard $(addprefix userland/netd/,sets/kddm*.c sets/nodes.c member/*.c peers/*.c host/beat.c)))
 KDDM_LIBS := -lraft -luv -lssl -lcrypto -ljansson -lmnl -lpthread
 $(call lib,kddm,$(KDDM_SRCS) userland/lib/kernel/genl.c userland/lib/proto/handoff.c \
-	userland/lib/kernel/nl.c userland/lib/util/tls.c userland/lib/util/trim.c)
+	userland/lib/kernel/nl.c userland/lib/kernel/nft.c userland/lib/util/tls.c userland/lib/util/trim.c)

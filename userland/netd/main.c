@@ -331,7 +331,7 @@ static void noop_work(uv_work_t *req)
 static void set_realtime_priority(uv_loop_t *loop)
 {
 	static uv_work_t first; /* starts the thread pool, which inherits this priority */
-	/* work during a migration's downtime runs at priority 2 */
+	/* work during a migration's freeze runs at priority 2 */
 	const struct sched_param param = {.sched_priority = 3};
 	int r = sched_setscheduler(0, SCHED_RR, &param);
 

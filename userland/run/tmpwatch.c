@@ -104,12 +104,7 @@ static int watch_fd(int fd)
 
 static bool greet(int fd)
 {
-	FDPASS_BUFFER(control, TMPWATCH_FDS);
-	struct iovec byte = {.iov_base = (char[]){0}, .iov_len = 1};
-	struct msghdr msg = {.msg_iov = &byte, .msg_iovlen = 1};
-
-	fdpass_put(&msg, control.buf, (int[]){group, busy}, TMPWATCH_FDS);
-	return sendmsg(fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+	return fdpass_send(fd, "", 1, (int[]){group, busy}, TMPWATCH_FDS, MSG_DONTWAIT) == 1;
 }
 
 static void accept_client(void)

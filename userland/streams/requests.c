@@ -47,12 +47,9 @@ enum streams_mode requests_mode;
 static void answer(int to, int32_t err, uint32_t features, int fd)
 {
 	struct streams_reply reply = {err, features};
-	struct iovec iov = {&reply, features ? sizeof(reply) : sizeof(err)};
-	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
-	FDPASS_BUFFER(control, 1);
 
-	fdpass_put(&m, control.buf, &fd, fd >= 0);
-	sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* some clients do not wait for the reply */
+	/* Some clients do not wait for the reply. */
+	fdpass_send(to, &reply, features ? sizeof(reply) : sizeof(err), &fd, fd >= 0, MSG_DONTWAIT);
 }
 
 uint64_t requests_number(void)
@@ -288,17 +285,8 @@ static bool holds(const struct streams_request *rq)
 
 static int recv_request(int from, struct streams_request *rq, int fds[FDS])
 {
-	FDPASS_BUFFER(control, FDS);
-	struct iovec iov = {rq, sizeof(*rq)};
-	struct msghdr m = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control.buf,
-			   .msg_controllen = sizeof(control.buf)};
-	ssize_t n = recvmsg(from, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
-	struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+	ssize_t n = fdpass_recv(from, rq, sizeof(*rq), fds, FDS, MSG_DONTWAIT);
 
-	if (c && c->cmsg_type == SCM_RIGHTS)
-		memcpy(fds, CMSG_DATA(c), c->cmsg_len - CMSG_LEN(0));
 	if (n < (ssize_t)offsetof(struct streams_request, name) || rq->name.len > sizeof(rq->name.text) ||
 	    rq->version != STREAMS_VERSION || !memchr(rq->app, '\0', sizeof(rq->app)) ||
 	    !memchr(rq->node, '\0', sizeof(rq->node)))

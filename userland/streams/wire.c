@@ -20,72 +20,17 @@
 #define KEEPALIVE_IDLE_S     3	  /* idle seconds before TCP keepalive probes start */
 #define KEEPALIVE_INTERVAL_S 1
 
-/* a fixed PSK identity, since each connection has its own secret */
-static const unsigned char name[] = "streams";
-
 static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* all wires to other nodes */
-
-/* ---- pre-shared key ---- */
-
-static SSL_SESSION *session_of(SSL *ssl)
-{
-	const struct wire *w = SSL_get_app_data(ssl);
-
-	return tls_session(ssl, w->secret);
-}
-
-static int use_secret(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t *len,
-		      SSL_SESSION **session)
-{
-	(void)md;
-	*id = name;
-	*len = sizeof(name) - 1;
-	*session = session_of(ssl);
-	return *session != NULL;
-}
-
-static int find_secret(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **session)
-{
-	(void)id;
-	(void)len;
-	*session = session_of(ssl);
-	return *session != NULL;
-}
-
-static SSL_CTX *context(bool client)
-{
-	static SSL_CTX *made[2];
-
-	if (made[client])
-		return made[client];
-	made[client] = tls_context(client ? TLS_client_method() : TLS_server_method());
-	if (made[client] && client) {
-		SSL_CTX_set_psk_use_session_callback(made[client], use_secret);
-	} else if (made[client]) {
-		SSL_CTX_set_verify(made[client], SSL_VERIFY_NONE, NULL);
-		SSL_CTX_set_psk_find_session_callback(made[client], find_secret);
-	}
-	return made[client];
-}
 
 /* ---- setup and teardown ---- */
 
 static int begin_tls(struct wire *w, bool client)
 {
-	SSL_CTX *of = context(client);
-
-	w->tls.ssl = of ? SSL_new(of) : NULL;
-	if (!w->tls.ssl || !SSL_set_fd(w->tls.ssl, w->watch.fd))
+	if (tls_begin(&w->tls, w->watch.fd, client, "streams", w->secret) < 0)
 		return -ENOMEM;
-	SSL_set_app_data(w->tls.ssl, w);
 	ktls_note(&w->ktls, w->tls.ssl);
-	if (!client) {
-		SSL_set_accept_state(w->tls.ssl);
-		return 0;
-	}
-	SSL_set_connect_state(w->tls.ssl);
-	/* send the ClientHello; a failure also shows up in the next read */
-	w->up = tls_handshake(&w->tls) == 1;
+	if (client) /* send the ClientHello; a failure also shows up in the next read */
+		w->up = tls_handshake(&w->tls) == 1;
 	return 0;
 }
 

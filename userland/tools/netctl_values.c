@@ -378,7 +378,7 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_PERIOD:
 		return netctl_seconds(text) > 0 ? NULL
 						: "specify a duration above 0, such as 90s, 2.5m, 1h or 7d";
-	case VALUE_DOWNTIME:
+	case VALUE_FREEZE_TIME:
 		return netctl_milliseconds(text) > 0
 			       ? NULL
 			       : "specify a duration above 0 with its unit, such as 200ms or 1.5s";

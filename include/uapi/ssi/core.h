@@ -30,7 +30,7 @@
  * dropped. Packets are never reordered.
  *
  * A dropped segment is retransmitted only after the sender's next timeout, which grows during the hold and
- * could double the connection's downtime. TCP segments are therefore kept for SSI_HOLD_SEGMENT_MS, which is
+ * could double the connection's freeze. TCP segments are therefore kept for SSI_HOLD_SEGMENT_MS, which is
  * longer than a migration takes, whereas datagrams expire after SSI_HOLD_DATAGRAM_MS. In addition, packets
  * that were in flight when the hold began may use only seven eighths of a limit. The rest is reserved for
  * packets that arrive more than SSI_HOLD_FLIGHT_MS after HOLD: new requests, and the first retransmission

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Verifies that a dry run estimates the downtime and names its largest part, and that --max-pause refuses a
+# Verifies that a dry run estimates the freeze and names its largest part, and that --max-pause refuses a
 # migration before the freeze. The benchmark checks the accuracy, which depends on the machine's load.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
@@ -24,7 +24,7 @@ largest()
 {
 	assert_eq "$(get n1 "migrate $1 n2 --dry-run" '.[0].dominant')" "$2"
 	assert_fails 1 on n2 netctl migrate "$1" n2 --max-pause 1ms 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" "downtime of [0-9]+ ms exceeds the limit of 1 ms; the largest part is $2.*raise --max-pause"
+	assert_match "$(cat "$TMP/err")" "freeze of [0-9]+ ms exceeds the limit of 1 ms; the largest part is $2.*raise --max-pause"
 	assert_eq "$(get n1 apps "map(select(.app == \"$1\"))[0] | .node + .state")" n1running
 	on n1 netctl signal "$1" KILL
 }
@@ -54,7 +54,7 @@ step "a dry run prints the estimate, and lists the limit as a blocker"
 on n1 ssi-run --detach --name small sleep 1000
 wait_get n1 apps 'map(select(.app == "small"))[0].state' running
 assert_match "$(on n1 netctl migrate small n2 --dry-run)" \
-	'estimated downtime: [1-9][0-9]* ms \(base [0-9]+, processes [0-9]+, memory [0-9]+, connections 0, files [0-9]+\)'
+	'estimated freeze: [1-9][0-9]* ms \(base [0-9]+, processes [0-9]+, memory [0-9]+, connections 0, files [0-9]+\)'
 assert_fails 1 on n1 netctl migrate small n2 --dry-run --max-pause 1ms -j >"$TMP/out"
 assert_match "$(jq -r '.[0].refusals[0].reason' "$TMP/out")" 'exceeds the limit of 1 ms'
 

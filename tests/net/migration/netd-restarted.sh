@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A planned restart of netd during a migration's downtime loses no datagram. A restarted netd also discards the copy
+# A planned restart of netd during a migration's freeze loses no datagram. A restarted netd also discards the copy
 # from an aborted migration while the application is migrating between two other nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
@@ -25,7 +25,7 @@ begin_migration()
 	wait_get n1 moves '.[0] | "\(.to) \(.step)"' "$1 image-complete" 20
 }
 
-step "netd on the source stops during the downtime"
+step "netd on the source stops during the freeze"
 on client count-udp -i 100 $VIP 7002 >"$TMP/count" &
 client=$!
 wait_for "the client gets replies" 5 counting

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verifies that no client is refused or gets a wrong reply while a server migrates between the nodes under
-# several hundred new connections per second. This includes clients that connect during the downtime and
+# several hundred new connections per second. This includes clients that connect during the freeze and
 # clients that reuse a port whose previous connection ended on another node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 : "${MOVES:=30}"

@@ -33,14 +33,14 @@ migrate_slowly()
 	on n1 netctl migrate clock n1 -j "${@:2}"
 }
 
-step "the delay is not part of the downtime"
+step "the delay is not part of the freeze"
 migrate_slowly 10 >"$TMP/result"
 assert jq -e '.[0].total_ms > 10000' "$TMP/result"
 assert_eq "$(cat "$TMP/out")" ready "the program's output"
 
 step "after a longer delay, the migration continues"
 migrate_slowly 30 >"$TMP/result"
-wait_for "the program reports the downtime" 10 grep -q stopped "$TMP/out"
+wait_for "the program reports the freeze" 10 grep -q stopped "$TMP/out"
 
 step "with --max-pause, such a delay refuses the migration"
 assert_fails 1 migrate_slowly 30 --max-pause 1m >"$TMP/result" 2>&1

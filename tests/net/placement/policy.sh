@@ -56,7 +56,7 @@ step "the policy gets the samples and chooses for migrate and balance"
 policy "cat >/share/question; $(answer a n3)"
 on n2 netctl migrate a auto --dry-run | has 'a can be migrated to n3'
 jq -e '.occasion == "migrate" and .app == "a" and .nodes[1].probes.heat == 41.5 and .apps[0].candidates == ["n2", "n3"]' "$NETDIR/share/question"
-on n2 netctl balance --dry-run | tee "$TMP/plan" | has 'a would migrate from n1 to n3: I say so (estimated downtime'
+on n2 netctl balance --dry-run | tee "$TMP/plan" | has 'a would migrate from n1 to n3: I say so (estimated freeze'
 assert_match "$(cat "$TMP/plan")" 'b stays on n2: the rule --move manual.*c stays on n3: the policy.*PREDICTED.*n3( +[0-9]+){4}'
 runs_on a n1
 

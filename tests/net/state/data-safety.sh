@@ -195,7 +195,7 @@ time.sleep(1000)"
 }
 observe observer 0 0x31 # FAN_ACCESS, FAN_CLOSE_NOWRITE and FAN_OPEN
 for node in n3 n1; do
-	says 0 'copied during the downtime' n1 netctl migrate observer $node
+	says 0 'copied during the freeze' n1 netctl migrate observer $node
 done
 assert_eq "$(on n1 cat /var/lib/observer/file)" text
 stop observer

@@ -66,7 +66,7 @@ on n1 ssi-run --detach --name server python3 /share/server
 wait_get n2 "ports :7000" length 1
 said() { [ "$(on client nc -d -w 5 $VIP 7000 </dev/null)" = "$1 " ]; }
 memory() { [ "$(on "$1" ps -o rss= -C python3 | sort -n | tail -n 1)" -gt $((220 << 10)) ]; }
-# moves NODE: migrate the server and print the downtime.
+# moves NODE: migrate the server and print the freeze.
 moves()
 {
 	on n1 netctl migrate server "$1" -j >"$TMP/json"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # Verifies that a server with a UNIX listener on n1 migrates while programs on n1 connect continuously. No
-# client may be refused or wait much longer than the downtime, and no proxy may remain once the server is
+# client may be refused or wait much longer than the freeze, and no proxy may remain once the server is
 # back on n1.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
@@ -79,16 +79,16 @@ inode() { on n1 stat -c %i "$1"; }
 # Print the process that listens on this path on n1.
 listener() { on n1 ss -Hxlp | awk -v name="$1" '$5 == name'; }
 
-# Migrate the server and record the longest downtime.
+# Migrate the server and record the longest freeze.
 paused=0
 move()
 {
 	local ms
 	on n1 netctl migrate server "$1" | tee "$TMP/move"
-	ms=$(sed -n 's/.*downtime \([0-9]*\) ms.*/\1/p' "$TMP/move")
+	ms=$(sed -n 's/.*freeze \([0-9]*\) ms.*/\1/p' "$TMP/move")
 	[ "$ms" -le $paused ] || paused=$ms
 }
-# Stop the clients and check that none waited longer than that downtime plus SLACK seconds.
+# Stop the clients and check that none waited longer than that freeze plus SLACK seconds.
 over()
 {
 	local longest

@@ -32,7 +32,7 @@ wait_for "an answer" 5 answers
 wait_get n3 "ports :5354/udp" '.[0].node' n1
 count_begin -i 5 -c 10
 datagrams=()
-# The datagrams are fragmented. At this rate, the hold queue has room for a downtime of two seconds.
+# The datagrams are fragmented. At this rate, the hold queue has room for a freeze of two seconds.
 for from in client n3; do
 	on $from count-udp -i 5 -s 1600 $VIP 5354 >"$TMP/udp.$from" &
 	datagrams+=($!)

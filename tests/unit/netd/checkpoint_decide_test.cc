@@ -21,9 +21,6 @@ const std::map<enum checkpoint_then, states> ways = {
 	{THEN_RUNS,
 	 {CHECKPOINT_INSPECTS, CHECKPOINT_NOTIFIES, CHECKPOINT_WRITES, CHECKPOINT_THAWS, CHECKPOINT_COMPLETES,
 	  CHECKPOINT_SEALED, CHECKPOINT_ENDED}},
-	{THEN_RUNS_LATER,
-	 {CHECKPOINT_INSPECTS, CHECKPOINT_NOTIFIES, CHECKPOINT_WRITES, CHECKPOINT_SEALED, CHECKPOINT_THAWS,
-	  CHECKPOINT_ENDED}},
 	{THEN_ENDS,
 	 {CHECKPOINT_INSPECTS, CHECKPOINT_NOTIFIES, CHECKPOINT_WRITES, CHECKPOINT_SEALED, CHECKPOINT_DISCARDS,
 	  CHECKPOINT_ENDED}},
@@ -31,16 +28,6 @@ const std::map<enum checkpoint_then, states> ways = {
 	 {CHECKPOINT_INSPECTS, CHECKPOINT_NOTIFIES, CHECKPOINT_HOLDS, CHECKPOINT_WRITES, CHECKPOINT_SEALED,
 	  CHECKPOINT_DISCARDS, CHECKPOINT_ENDED}},
 };
-
-TEST(CheckpointDecide, ApplicationOutcome)
-{
-	EXPECT_EQ(checkpoint_then(true, false, true), THEN_RUNS);
-	EXPECT_EQ(checkpoint_then(true, false, false), THEN_RUNS_LATER);
-	EXPECT_EQ(checkpoint_then(false, false, true), THEN_ENDS);
-	EXPECT_EQ(checkpoint_then(false, true, true), THEN_KEEPS);
-	EXPECT_TRUE(checkpoint_leaves_running(THEN_RUNS) && checkpoint_leaves_running(THEN_RUNS_LATER));
-	EXPECT_FALSE(checkpoint_leaves_running(THEN_ENDS) || checkpoint_leaves_running(THEN_KEEPS));
-}
 
 TEST(CheckpointDecide, SuccessPathsAreValid)
 {

@@ -604,7 +604,7 @@ TEST_F(NetctlTalk, MigratePrintsProgressAndSummary)
 	EXPECT_EQ("  both nodes are ready\n  switchover complete, running on the target node\n  image: 2.0 "
 		  "MB of 4.0 MB\n",
 		  err);
-	EXPECT_EQ("redis migrated to n3: downtime 34 ms, total 912 ms, 1 socket, 4.0 MB, 2 "
+	EXPECT_EQ("redis migrated to n3: freeze 34 ms, total 912 ms, 1 socket, 4.0 MB, 2 "
 		  "pre-copy iterations, "
 		  "5 packets held for up to 41 ms\n",
 		  out);
@@ -617,7 +617,7 @@ TEST_F(NetctlTalk, MigrateOmitsWaitIfNoPacketWasHeld)
 	answer(R"({"result":[{"app":"a","node":"n3","frozen_ms":2619,"stall_ms":0,"held_packets":0}]})"
 	       "\n");
 	EXPECT_EQ(EXIT_OK, run({"migrate", "a", "n3"}, &out, &err));
-	EXPECT_EQ("a migrated to n3: downtime 2619 ms, 0 packets held\n", out);
+	EXPECT_EQ("a migrated to n3: freeze 2619 ms, 0 packets held\n", out);
 }
 
 TEST_F(NetctlTalk, RestoreAndRestartSendTheSameRequest)

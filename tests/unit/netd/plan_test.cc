@@ -167,19 +167,15 @@ TEST(Choose, PrefersRoomToFewApplications)
 	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n2");
 }
 
-TEST(Choose, CountsApplicationsIfLoadsAreSimilarOrUnknown)
+TEST(Choose, CountsApplicationsIfLoadsAreSimilar)
 {
-	Cluster c({2, 2, 2, 0});
+	Cluster c({2, 2, 2});
 
 	c.add("a", 1, 0);
 	c.add("b", 2, 0);
 	c.nodes[2].cpu = 1;
-	c.nodes[3].sample = PLAN_OLDER;
-	c.nodes[3].memory_total = 0;
 	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n3");
 	c.nodes[2].sample = PLAN_SILENT;
-	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n4");
-	c.app("a")->rules.no_checkpoint = true;
 	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n2");
 }
 

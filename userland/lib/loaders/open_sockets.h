@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Lists the open sockets of a process with a BPF iterator. Querying each socket separately takes about a
- * dozen system calls, which would add to the downtime. The iterator takes no reference to the files, so a
+ * dozen system calls, which would add to the freeze. The iterator takes no reference to the files, so a
  * running process cannot notice it.
  */
 #ifndef SSI_OPEN_SOCKETS_H

@@ -33,31 +33,17 @@ static int open_socket(int flags)
 
 static int recv_reply(int from, int *got)
 {
-	FDPASS_BUFFER(control, 1);
 	int32_t answer = 0;
-	struct iovec iov = {&answer, sizeof(answer)};
-	struct msghdr msg = {.msg_iov = &iov,
-			     .msg_iovlen = 1,
-			     .msg_control = control.buf,
-			     .msg_controllen = sizeof(control.buf)};
-	ssize_t n = recvmsg(from, &msg, MSG_CMSG_CLOEXEC);
-	const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
+	ssize_t n = fdpass_recv(from, &answer, sizeof(answer), got, got != NULL, 0);
 
-	if (n != sizeof(answer))
-		return n < 0 ? -errno : -ECONNRESET;
-	if (got && c && c->cmsg_type == SCM_RIGHTS)
-		memcpy(got, CMSG_DATA(c), sizeof(*got));
-	return answer;
+	return n == sizeof(answer) ? answer : n < 0 ? (int)n : -ECONNRESET;
 }
 
 static int send_request(int to, const struct streams_request *rq, const int *fds, int n)
 {
-	struct iovec iov = {(void *)rq, sizeof(*rq)};
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
-	FDPASS_BUFFER(control, FDS_MAX);
+	ssize_t sent = fdpass_send(to, rq, sizeof(*rq), fds, n, 0);
 
-	fdpass_put(&msg, control.buf, fds, n);
-	return sendmsg(to, &msg, MSG_NOSIGNAL) < 0 ? -errno : 0;
+	return sent < 0 ? (int)sent : 0;
 }
 
 static struct streams_request request(enum streams_op op, const char *app, uint32_t inode, const char *node)

@@ -61,19 +61,6 @@ static int wait_for(int fd, short events)
 	return 0;
 }
 
-/* Calls sendmsg() once. The fds are attached to the first byte. */
-static ssize_t send_some(int fd, const char *data, size_t len, const int *fds, int n, int flags)
-{
-	FDPASS_BUFFER(control, JSONLINE_FDS);
-	struct iovec iov = {.iov_base = (char *)data, .iov_len = len};
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
-	ssize_t sent;
-
-	fdpass_put(&msg, control.buf, fds, n);
-	sent = sendmsg(fd, &msg, MSG_NOSIGNAL | flags);
-	return sent < 0 ? -errno : sent;
-}
-
 int jsonline_send(struct jsonline *j, const json_t *obj, const int *fds, int n)
 {
 	_free_ char *text = NULL;
@@ -85,7 +72,7 @@ int jsonline_send(struct jsonline *j, const json_t *obj, const int *fds, int n)
 	if (!text)
 		return -errno;
 	while (done < len) {
-		ssize_t r = send_some(j->fd, text + done, len - done, fds, n, 0);
+		ssize_t r = fdpass_send(j->fd, text + done, len - done, fds, n, 0);
 
 		if (r == -EAGAIN)
 			r = wait_for(j->fd, POLLOUT);
@@ -113,7 +100,7 @@ int jsonline_send_now(struct jsonline *j, const json_t *obj, const int *fds, int
 	if (len > JSONLINE_NOW_MAX)
 		return -EMSGSIZE;
 	do
-		sent = send_some(j->fd, text, len, fds, n, MSG_DONTWAIT);
+		sent = fdpass_send(j->fd, text, len, fds, n, MSG_DONTWAIT);
 	while (sent == -EINTR);
 	if (sent >= 0 && (size_t)sent < len)
 		return -EPROTO;

@@ -54,6 +54,47 @@ SSL_CTX *tls_context(const SSL_METHOD *method)
 	return ctx;
 }
 
+static int find_secret(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **session)
+{
+	const struct tls *t = SSL_get_app_data(ssl);
+
+	(void)id;
+	(void)len;
+	*session = tls_session(ssl, t->secret);
+	return *session != NULL;
+}
+
+static int use_secret(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t *len,
+		      SSL_SESSION **session)
+{
+	const struct tls *t = SSL_get_app_data(ssl);
+
+	(void)md;
+	*id = (const unsigned char *)t->identity;
+	*len = strlen(t->identity);
+	return find_secret(ssl, *id, *len, session);
+}
+
+int tls_begin(struct tls *t, int fd, bool client, const char *identity, const uint8_t *secret)
+{
+	static SSL_CTX *context;
+
+	context = context ?: tls_context(TLS_method());
+	*t = (struct tls){.ssl = context ? SSL_new(context) : NULL, .identity = identity, .secret = secret};
+	if (!t->ssl || !SSL_set_fd(t->ssl, fd))
+		return -ENOMEM;
+	SSL_set_app_data(t->ssl, t);
+	if (client) {
+		SSL_set_psk_use_session_callback(t->ssl, use_secret);
+		SSL_set_connect_state(t->ssl);
+	} else {
+		SSL_set_verify(t->ssl, SSL_VERIFY_NONE, NULL);
+		SSL_set_psk_find_session_callback(t->ssl, find_secret);
+		SSL_set_accept_state(t->ssl);
+	}
+	return 0;
+}
+
 static int error_of(struct tls *t, int ret)
 {
 	int saved = errno;

@@ -20,12 +20,12 @@
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/netd/host/later.h"
 
 #define RETRY_MS 50
 #define TRIES	 200
 
 struct drop {
-	uv_timer_t timer;
 	struct netd *netd;
 	char name[APP_NAME_MAX];
 	int tries;
@@ -36,14 +36,9 @@ void app_cgroup_path(const char *name, char out[PATH_MAX])
 	snprintf(out, PATH_MAX, "%.3000s/" NETD_CGROUP "/%s", cgroup_root() ?: "", app_scope(name).name);
 }
 
-static void drop_free(uv_handle_t *h)
+static void try_remove_cgroup(void *arg)
 {
-	free(h->data);
-}
-
-static void try_remove_cgroup(uv_timer_t *t)
-{
-	struct drop *d = t->data;
+	struct drop *d = arg;
 	const char *root = cgroup_root();
 	char dir[PATH_MAX + 128];
 
@@ -52,10 +47,12 @@ static void try_remove_cgroup(uv_timer_t *t)
 			 app_scope(d->name).name);
 		rmdir(dir);
 		app_cgroup_path(d->name, dir);
-		if (rmdir(dir) < 0 && errno == EBUSY && ++d->tries < TRIES)
+		if (rmdir(dir) < 0 && errno == EBUSY && ++d->tries < TRIES) {
+			later_call(d->netd->loop, RETRY_MS, try_remove_cgroup, d);
 			return;
+		}
 	}
-	uv_close((uv_handle_t *)t, drop_free);
+	free(d);
 }
 
 /*
@@ -146,8 +143,5 @@ void app_cgroup_drop(struct netd *n, const char *name)
 		return;
 	d->netd = n;
 	snprintf(d->name, sizeof(d->name), "%s", name);
-	uv_timer_init(n->loop, &d->timer);
-	d->timer.data = d;
-	uv_timer_start(&d->timer, try_remove_cgroup, 0, RETRY_MS);
-	uv_unref((uv_handle_t *)&d->timer);
+	later_call(n->loop, 0, try_remove_cgroup, d);
 }

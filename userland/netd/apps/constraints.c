@@ -161,38 +161,7 @@ void constraints_problems(struct netd *n, json_t *problems)
 	json_decref(groups);
 }
 
-/* ---- nodes of older releases ---- */
-
-struct support {
-	constraints_support_fn *done;
-	void *arg;
-};
-
-/* Only the node's own refusal has a code. A node that is merely unreachable must not prevent a start. */
-static void on_support(void *arg, json_t *answers)
-{
-	_free_ struct support *s = arg;
-	const char *node, *older = NULL;
-	json_t *answer;
-
-	json_object_foreach(answers, node, answer) older = json_object_get(answer, "code") ? node : older;
-	s->done(s->arg, older);
-}
-
-void constraints_ask_support(struct netd *n, constraints_support_fn *done, void *arg)
-{
-	struct support *s = malloc(sizeof(*s));
-	json_t *request = json_object();
-
-	if (s) {
-		*s = (struct support){done, arg};
-		datapath_ask(n->datapath, 0, "rules", request, WAIT_MS, on_support, s);
-	} else {
-		done(arg, NULL);
-	}
-	json_decref(request);
-}
-
+/* Release 0.2 asks whether every node obeys rules. */
 static void peer_rules(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	peer_call_answer(call, json_object());
@@ -274,22 +243,10 @@ static void on_changed(void *arg, int status, uint64_t index)
 	change_free(c);
 }
 
-static void change_write(void *arg, const char *older)
+/* Steals `rules`. */
+static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules)
 {
 	static const struct kddm_write write = {.fill = change_fill, .done = on_changed, .limit_ms = WAIT_MS};
-	struct change *c = arg;
-
-	if (!older) {
-		kddm_write_begin(c->netd->kddm, &write, c);
-		return;
-	}
-	ctl_fail(c->request, CTL_FAILED, CONSTRAINTS_OLDER_REMEDY, CONSTRAINTS_OLDER, older);
-	change_free(c);
-}
-
-/* Steals `rules`. */
-static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules, bool strict)
-{
 	struct change *c = malloc(sizeof(*c));
 
 	if (!c) {
@@ -300,10 +257,7 @@ static void change_begin(struct netd *n, struct ctl_request *r, const char *app,
 	}
 	*c = (struct change){.netd = n, .request = r, .rules = rules};
 	snprintf(c->app, sizeof(c->app), "%s", app);
-	if (strict)
-		constraints_ask_support(n, change_write, c);
-	else
-		change_write(c, NULL);
+	kddm_write_begin(n->kddm, &write, c);
 }
 
 void constraints_settle(struct netd *n, const char *app)
@@ -318,7 +272,7 @@ void constraints_settle(struct netd *n, const char *app)
 		return;
 	if (v.rules.move == RULE_MOVE_UNSET) {
 		if (json_object_get(hello, "rules"))
-			change_begin(n, NULL, app, app_rules_json(&copy), false);
+			change_begin(n, NULL, app, app_rules_json(&copy));
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
 		supervisor_call(k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
@@ -365,7 +319,7 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 	else if (!objects_app(&n->sets, app, NULL, NULL))
 		apps_fail_unknown(n, r, app);
 	else if (constraints_nodes_exist(n, r, &rules))
-		change_begin(n, r, app, json_deep_copy(given), app_rules_strict(&rules));
+		change_begin(n, r, app, json_deep_copy(given));
 }
 
 int constraints_start(struct netd *n)

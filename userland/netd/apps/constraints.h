@@ -39,12 +39,6 @@ json_t *constraints_error(const char *app, enum rules_verdict verdict);
 /* Combines these two for the migration of a local application. */
 json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry);
 
-/* `older` is the name of a node that would ignore rules, or NULL. */
-typedef void constraints_support_fn(void *arg, const char *older);
-void constraints_ask_support(struct netd *n, constraints_support_fn *done, void *arg);
-#define CONSTRAINTS_OLDER	 "node %s runs a release that ignores rules"
-#define CONSTRAINTS_OLDER_REMEDY "upgrade netssi on all nodes"
-
 /* Copies the rules of a local application to its supervisor, or back if the record has lost them. */
 void constraints_settle(struct netd *n, const char *app);
 /* Appends a warning for `netctl status` for each application that breaks a rule on its node. */

@@ -40,7 +40,6 @@ static struct {
 
 static void ensure_guard(struct netd *n)
 {
-	_close_ int null = -1;
 	int err;
 
 	if (fence.file.record->deadline_ns == FENCE_NO_DEADLINE ||
@@ -51,8 +50,7 @@ static void ensure_guard(struct netd *n)
 	if (fence.attempts && uv_now(n->loop) - fence.spawned_ms < CHECK_MS / 2)
 		return;
 	fence.spawned_ms = uv_now(n->loop);
-	null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	err = spawn_detached(n->loop, (char *[]){"ssi-fence", NULL}, null);
+	err = spawn(n->loop, &(struct spawn){(char *[]){"ssi-fence", NULL}}, NULL);
 	if (!fence.attempts++ && err < 0)
 		log_err("cannot start ssi-fence: %s; reinstall netssi", strerror(-err));
 }

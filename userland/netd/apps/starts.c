@@ -541,64 +541,6 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
-/* A start that is deferred until all nodes have confirmed that they support its rules and shared ports. */
-struct start_later {
-	struct netd *netd;
-	struct ctl_request *request;
-	char name[APP_NAME_MAX], socket[APP_NAME_MAX + 1];
-	struct app_value value;
-};
-
-static void on_share_support(void *arg, const char *without)
-{
-	struct start_later *l = arg;
-
-	if (without)
-		ctl_fail(l->request, CTL_FAILED, CLAIMS_SHARE_REMEDY,
-			 "%s: node %s does not support load-balanced ports or does not respond", l->name,
-			 without);
-	else if (!l->netd->apps)
-		ctl_fail(l->request, CTL_FAILED, NULL, "netd is shutting down");
-	else if (!refuse_start(l->netd, l->request, l->name, l->value.flags & APP_STANDBY))
-		start_begin(l->netd, l->request, l->socket, l->name, &l->value, false, NULL);
-	free(l);
-}
-
-static void on_rules_support(void *arg, const char *older)
-{
-	struct start_later *l = arg;
-
-	if (older) {
-		ctl_fail(l->request, CTL_FAILED, CONSTRAINTS_OLDER_REMEDY, "%s: " CONSTRAINTS_OLDER, l->name,
-			 older);
-		free(l);
-	} else if (l->value.share && l->netd->claims) {
-		claims_share_ask(l->netd->claims, on_share_support, l);
-	} else {
-		on_share_support(l, NULL);
-	}
-}
-
-static void start_when_supported(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
-				 const struct app_value *value)
-{
-	struct start_later *l = calloc(1, sizeof(*l));
-
-	if (!l) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
-		return;
-	}
-	l->netd = n;
-	l->request = r;
-	l->value = *value;
-	snprintf(l->name, sizeof(l->name), "%s", name);
-	snprintf(l->socket, sizeof(l->socket), "%s", socket);
-	if (app_rules_strict(&value->rules))
-		constraints_ask_support(n, on_rules_support, l);
-	else
-		on_rules_support(l, NULL);
-}
-
 /*
  * A backend that is restarted after a migration keeps its name, whose suffix is the node where it first ran.
  */
@@ -661,12 +603,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
 		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
-	if (share && checked) /* no clients until a check passes; older nodes honour this flag too */
+	if (share && checked) /* no clients until a check passes */
 		value.flags |= APP_FAILING;
-	if (!again && (share || app_rules_strict(&value.rules)))
-		start_when_supported(n, r, socket, name, &value);
-	else
-		start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
+	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
 }
 
 void starts_start(struct netd *n)

@@ -8,6 +8,7 @@
 #include "apps.h"
 #include "supervisors.h"
 #include "userland/netd/host/behind.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
@@ -57,52 +58,23 @@ void steps_run(struct steps *s, const struct steps_sequence *way)
 
 /* ---- timers ---- */
 
-static void timer_free(uv_handle_t *h)
+static void on_retry_timer(void *arg)
 {
-	free(h);
-}
+	struct steps *s = arg;
 
-static void timer_end(struct steps *s)
-{
-	if (s->timer)
-		uv_close((uv_handle_t *)s->timer, timer_free);
 	s->timer = NULL;
-}
-
-/* Returns false if out of memory. */
-static bool timer_begin(struct steps *s, unsigned int ms, uv_timer_cb due)
-{
-	uv_timer_t *t = malloc(sizeof(*t));
-
-	if (!t)
-		return false;
-	uv_timer_init(s->netd->loop, t);
-	t->data = s;
-	uv_timer_start(t, due, ms, 0);
-	uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
-	s->timer = t;
-	return true;
-}
-
-static void on_retry_timer(uv_timer_t *t)
-{
-	struct steps *s = t->data;
-
-	timer_end(s);
 	if (!s->netd->apps)
 		return; /* netd is shutting down */
 	s->tries++;
 	run_current_step(s);
 }
 
-static bool schedule_retry(struct steps *s)
+static void on_reply_timeout(void *arg)
 {
-	return timer_begin(s, s->way->steps[s->at]->again_ms, on_retry_timer);
-}
+	struct steps *s = arg;
 
-static void on_reply_timeout(uv_timer_t *t)
-{
-	steps_answer(t->data, -ETIMEDOUT, NULL, NULL);
+	s->timer = NULL;
+	steps_answer(s, -ETIMEDOUT, NULL, NULL);
 }
 
 /* ---- replies ---- */
@@ -115,8 +87,8 @@ static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 
 	if (status < 0 || error)
 		then = step->failed ? step->failed(s->arg, status, error) : STEP_FAILS;
-	if (then == STEP_AGAIN && schedule_retry(s))
-		return true;
+	if (then == STEP_AGAIN)
+		return steps_later(s);
 	if (then != STEP_CONTINUES) {
 		s->way->fail(s->arg, step->what, status, error);
 		return false;
@@ -133,7 +105,7 @@ void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
 	const struct steps_sequence *way = s->way;
 	void *arg = s->arg;
 
-	timer_end(s);
+	later_cancel(&s->timer);
 	if (!s->netd->apps)
 		return; /* netd is shutting down */
 	if (is_over(s) || !handle_reply(s, status, ok, error))
@@ -250,14 +222,12 @@ bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg)
 
 bool steps_later(struct steps *s)
 {
-	if (!schedule_retry(s))
-		steps_answer(s, -ENOMEM, NULL, NULL);
+	s->timer = later_call(s->netd->loop, s->way->steps[s->at]->again_ms, on_retry_timer, s);
 	return true;
 }
 
 bool steps_await(struct steps *s, unsigned int ms)
 {
-	if (!timer_begin(s, ms, on_reply_timeout))
-		steps_answer(s, -ENOMEM, NULL, NULL);
+	s->timer = later_call(s->netd->loop, ms, on_reply_timeout, s);
 	return true;
 }

@@ -76,10 +76,10 @@ struct steps {
 	const char *app; /* borrowed; selects the supervisor for requests */
 	void *arg;
 	const struct steps_sequence *way;
-	unsigned int at;    /* index of the current step */
-	unsigned int tries; /* previous attempts at the current step */
-	uint64_t entry;	    /* Raft log index of the last submitted batch */
-	uv_timer_t *timer;  /* retry delay or reply timeout */
+	unsigned int at;     /* index of the current step */
+	unsigned int tries;  /* previous attempts at the current step */
+	uint64_t entry;	     /* Raft log index of the last submitted batch */
+	struct later *timer; /* retry delay or reply timeout */
 };
 
 /*

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/netd.h"
 
 struct supervisor_request {
@@ -130,12 +131,6 @@ static void parse_status(struct supervisor *k)
 		.data = json_array_size(json_object_get(h, "data")) > 0,
 		.source_node = field_contains(h, "flags", "source-node"),
 		.undecided = field_true(h, "undecided"),
-		.rounds = field_true(h, "rounds"),
-		.conns = field_true(h, "conns"),
-		.early = field_true(h, "early"),
-		.awaits = field_true(h, "awaits"),
-		.share = field_true(h, "share"),
-		.still = field_true(h, "still"),
 		.alone = field_true(h, "alone"),
 		.permits = field_true(h, "permits"),
 		.groups = field_true(h, "groups"),
@@ -489,71 +484,17 @@ void supervisors_stop(struct supervisors *ks)
 
 /* ---- spawning a supervisor on the migration target ---- */
 
-static void spawn_exited(uv_process_t *p, int64_t status, int sig)
+static void spawn_exited(void *arg, const struct spawn_result *result)
 {
-	if (status || sig)
+	if (result->failure)
 		log_err("cannot start the supervisor for a migrated application");
-	uv_close((uv_handle_t *)p, free_handle);
-}
-
-struct spawn_pipe {
-	uv_pipe_t pipe;
-	uv_write_t write;
-	char *text;
-};
-
-static void spawn_pipe_free(uv_handle_t *h)
-{
-	struct spawn_pipe *s = h->data;
-
-	free(s->text);
-	free(s);
-}
-
-static void spawn_written(uv_write_t *w, int status)
-{
-	struct spawn_pipe *s = w->data;
-
-	(void)status;
-	uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
 }
 
 int supervisors_spawn(struct supervisors *ks, json_t *desc)
 {
 	char *argv[] = {"ssi-run", "--keeper", NULL};
-	uv_process_t *p = calloc(1, sizeof(*p));
-	struct spawn_pipe *s = calloc(1, sizeof(*s));
-	uv_stdio_container_t stdio[3] = {
-		{.flags = UV_CREATE_PIPE | UV_READABLE_PIPE},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-	};
-	uv_process_options_t o = {.exit_cb = spawn_exited, .file = "ssi-run", .args = argv};
-	uv_buf_t buf;
-	int err;
+	_free_ char *text = json_dumps(desc, JSON_COMPACT);
 
-	if (!p || !s) {
-		free(p);
-		free(s);
-		return -ENOMEM;
-	}
-	p->data = p;
-	s->text = json_dumps(desc, JSON_COMPACT);
-	uv_pipe_init(ks->netd->loop, &s->pipe, 0);
-	s->pipe.data = s->write.data = s;
-	stdio[0].data.stream = (uv_stream_t *)&s->pipe;
-	o.stdio = stdio;
-	o.stdio_count = 3;
-	o.flags = UV_PROCESS_DETACHED;
-	err = uv_spawn(ks->netd->loop, p, &o);
-	if (err < 0) {
-		uv_close((uv_handle_t *)p, free_handle);
-		uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
-		return err;
-	}
-	buf = uv_buf_init(s->text, (unsigned int)strlen(s->text));
-	err = uv_write(&s->write, (uv_stream_t *)&s->pipe, &buf, 1, spawn_written);
-	if (err < 0)
-		uv_close((uv_handle_t *)&s->pipe, spawn_pipe_free);
-	return err;
+	return text ? spawn(ks->netd->loop, &(struct spawn){argv, .input = text, .done = spawn_exited}, NULL)
+		    : -ENOMEM;
 }

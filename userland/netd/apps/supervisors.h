@@ -78,7 +78,7 @@ struct supervisor_status {
 	bool source_node; /* outgoing connections use the node's address */
 	bool undecided;
 	/* Protocol features that the supervisor supports. A supervisor may be older than netd. */
-	bool rounds, conns, early, awaits, share, still, alone, permits, groups, program, streams, record;
+	bool alone, permits, groups, program, streams, record;
 };
 /* Returns an empty status if `k` is NULL. */
 const struct supervisor_status *supervisor_status(const struct supervisor *k);

@@ -114,8 +114,6 @@ static const struct step *const steps[] = {
 	&checkpoint_resume, /* may thaw the application; steps that need it frozen must come earlier */
 	&checkpoint_copies, /* copy executables and libraries (checkpoint_copies.c) */
 	&checkpoint_seal,   /* sync to disk and assign the version number */
-	/* With an older supervisor, the application resumes only now. */
-	&checkpoint_resume_late,
 	/* The remaining steps terminate an application that is not left running. */
 	&checkpoint_reserve,	   /* mark its connections as ownerless (checkpoint_keep.c) */
 	&checkpoint_reserved,	   /* wait until all nodes have applied that */
@@ -149,8 +147,7 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	}
 	c->netd = n;
 	c->call = call;
-	c->then = checkpoint_then(leave, keep_s,
-				  supervisor_status(supervisors_find(apps_supervisors(n->apps), app))->share);
+	c->then = leave ? THEN_RUNS : keep_s ? THEN_KEEPS : THEN_ENDS;
 	c->keep_s = (unsigned int)keep_s;
 	c->versions = versions;
 	snprintf(c->app, sizeof(c->app), "%s", app);

@@ -68,8 +68,6 @@ static bool request_share(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	if (!supervisor_status(checkpoint_supervisor(c))->share)
-		return false;
 	return steps_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
 }
 

@@ -6,18 +6,6 @@
 
 /* ---- checkpoint ---- */
 
-enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes)
-{
-	if (leave)
-		return completes ? THEN_RUNS : THEN_RUNS_LATER;
-	return keep ? THEN_KEEPS : THEN_ENDS;
-}
-
-bool checkpoint_leaves_running(enum checkpoint_then then)
-{
-	return then == THEN_RUNS || then == THEN_RUNS_LATER;
-}
-
 bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_state to)
 {
 	static const unsigned int next[] = {

@@ -12,18 +12,10 @@
 
 /* What happens to the application after the dump. */
 enum checkpoint_then {
-	THEN_RUNS,	 /* resumes while the images are being finalized */
-	THEN_RUNS_LATER, /* resumes after the images are finalized (older supervisor) */
+	THEN_RUNS, /* resumes while the images are being finalized */
 	THEN_ENDS,
 	THEN_KEEPS, /* terminates, and its connections are kept for a restore */
 };
-
-/*
- * `leave`: the application is to keep running. `keep`: its connections are to be kept. `completes`: its
- * supervisor can finalize the images while the application runs.
- */
-enum checkpoint_then checkpoint_then(bool leave, bool keep, bool completes);
-bool checkpoint_leaves_running(enum checkpoint_then then);
 
 enum checkpoint_state {
 	CHECKPOINT_INSPECTS,  /* inspecting the running application; nothing to roll back */

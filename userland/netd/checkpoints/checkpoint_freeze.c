@@ -163,16 +163,6 @@ static bool resumed(void *arg, json_t *answer)
 const struct step checkpoint_resume = {
 	.begin = resume, .done = resumed, .what = "cannot resume the application"};
 
-static bool resume_late(void *arg)
-{
-	struct checkpoint *c = arg;
-
-	return c->then == THEN_RUNS_LATER && request_thaw(c, false);
-}
-
-const struct step checkpoint_resume_late = {
-	.begin = resume_late, .done = on_app_running, .what = "cannot resume the application"};
-
 /* Resume the application after a failure and discard the images. */
 static bool thaw(void *arg)
 {
@@ -246,8 +236,7 @@ static bool notify_origin(void *arg)
 	const char *name = supervisor_status(checkpoint_supervisor(c))->origin;
 	uint32_t origin = *name ? member_find(m, name) : 0;
 
-	if (checkpoint_leaves_running(c->then) || !origin || origin == member_self(m) ||
-	    !member_alive(m, origin))
+	if (c->then == THEN_RUNS || !origin || origin == member_self(m) || !member_alive(m, origin))
 		return false;
 	return steps_peer(&c->steps, origin, "handover",
 			  json_pack("{s:s s:o}", "app", c->app, "text",
@@ -270,7 +259,7 @@ static bool discard(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	if (checkpoint_leaves_running(c->then))
+	if (c->then == THEN_RUNS)
 		return false;
 	checkpoint_set_state(c, CHECKPOINT_DISCARDS);
 	return steps_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);

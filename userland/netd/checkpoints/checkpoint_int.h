@@ -58,8 +58,8 @@ extern const struct step checkpoint_place, checkpoint_check, checkpoint_share, c
 json_t *checkpoint_request(const struct checkpoint *c, const char *op);
 
 /* checkpoint_freeze.c */
-extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_resume_late,
-	checkpoint_notify_origin, checkpoint_discard, checkpoint_thaw;
+extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_notify_origin,
+	checkpoint_discard, checkpoint_thaw;
 
 /* checkpoint_copies.c */
 extern const struct step checkpoint_program, checkpoint_copies;

@@ -54,8 +54,7 @@ void checkpoint_done(void *arg)
 	json_t *since = json_object_get(c->shared, "since");
 	json_t *o = json_pack("{s:s s:s s:s s:i s:b s:f s:I}", "app", c->app, "node",
 			      member_self_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
-			      "running", checkpoint_leaves_running(c->then), "frozen_ms", c->frozen_ms,
-			      "bytes", c->bytes);
+			      "running", c->then == THEN_RUNS, "frozen_ms", c->frozen_ms, "bytes", c->bytes);
 
 	json_object_set_new(o, "notes", move_check_notes(c->checked));
 	if (json_integer_value(since))

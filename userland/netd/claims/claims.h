@@ -47,14 +47,6 @@ json_t *claims_port_json(struct netd *n, const struct kddm_object *obj);
 struct ipaddr claims_addr(uint8_t family, const struct port_value *v);
 
 /*
- * Asks all nodes whether they support load-balanced ports. The callback receives the name of a node that
- * does not support them or did not respond, or NULL if all do.
- */
-typedef void claims_share_fn(void *arg, const char *node);
-void claims_share_ask(struct claims *c, claims_share_fn *done, void *arg);
-#define CLAIMS_SHARE_REMEDY "upgrade all nodes first; `netctl nodes` lists them"
-
-/*
  * Prepares the outgoing connections of a migrating application. Adds a claim, held for target node `dst`,
  * for each source port that the application uses, and flow exceptions for other processes' connections from
  * those ports. Returns 0 or -errno. For -EADDRINUSE and -EAGAIN (retry shortly), `why` receives an

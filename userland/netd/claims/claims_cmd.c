@@ -477,21 +477,13 @@ static bool exceeds_group_limit(const struct pin *p)
 	return more && claims_group_count(p->c) + more > DIP_GROUPS;
 }
 
-static void on_share_support(void *arg, const char *without)
+static bool fits_group_limit(struct pin *p)
 {
-	struct pin *p = arg;
-
-	if (!without && !exceeds_group_limit(p)) {
-		pin_add(p);
-		return;
-	}
-	if (without)
-		ctl_fail(p->ctl, CTL_FAILED, CLAIMS_SHARE_REMEDY,
-			 "node %s does not support load-balanced ports or does not respond", without);
-	else
-		ctl_fail(p->ctl, CTL_FAILED, "specify fewer ports, or a single VIP",
-			 "at most %d ports can be load-balanced, counted once per VIP", DIP_GROUPS);
-	pin_free(p);
+	if (!exceeds_group_limit(p))
+		return true;
+	ctl_fail(p->ctl, CTL_FAILED, "specify fewer ports, or a single VIP",
+		 "at most %d ports can be load-balanced, counted once per VIP", DIP_GROUPS);
+	return false;
 }
 
 /* Checks that all claims are pinned. The operator may not remove other claims. */
@@ -584,10 +576,8 @@ static void cmd_pin(void *arg, struct ctl_request *ctl, json_t *args, bool add)
 	p->c = arg;
 	p->ctl = ctl;
 	p->add = add;
-	if (!pin_prepare(p, args))
+	if (!pin_prepare(p, args) || (p->share && !has_backends(p) && !fits_group_limit(p)))
 		pin_free(p);
-	else if (p->share && !has_backends(p))
-		claims_share_ask(p->c, on_share_support, p);
 	else if (add)
 		pin_add(p);
 	else

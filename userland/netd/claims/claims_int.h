@@ -197,6 +197,7 @@ int claims_share_start(struct claims *c);
  * Asks all nodes whether their BPF tables match the replicated state. The callback receives the name of a
  * node that is out of date or did not respond, or NULL.
  */
+typedef void claims_share_fn(void *arg, const char *node);
 void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg);
 
 /* claims_reuseport.c */

@@ -151,7 +151,6 @@ int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_
 
 void claims_rule_lent_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms)
 {
-	/* A node of the previous release does not know this request and never releases the port. */
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
 	l->until_ms = now_ms + (status ? RETRY_MS : given ? GIVEN_MS : USED_MS);
 }

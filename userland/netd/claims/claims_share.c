@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Checks that every node supports load-balanced ports. A node of the previous release would refuse their
- * clients.
- */
+/* Asks all nodes whether their tables of load-balanced ports are current. */
 #include "claims_int.h"
 
 #include <stdlib.h>
@@ -13,7 +10,6 @@
 #define ASK_MS 2000
 
 struct share_ask {
-	const char *what; /* JSON key that must be true in every reply */
 	claims_share_fn *done;
 	void *arg;
 };
@@ -24,12 +20,12 @@ static void on_replies(void *arg, json_t *answers)
 	const char *node, *without = NULL;
 	json_t *answer;
 
-	json_object_foreach(answers, node, answer) if (!field_true(answer, ask->what)) without = node;
+	json_object_foreach(answers, node, answer) if (!field_true(answer, "synced")) without = node;
 	ask->done(ask->arg, answers ? without : "?");
 	free(ask);
 }
 
-static void ask_all(struct claims *c, const char *what, claims_share_fn *done, void *arg)
+void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg)
 {
 	struct share_ask *ask = malloc(sizeof(*ask));
 	json_t *request = json_object();
@@ -38,25 +34,16 @@ static void ask_all(struct claims *c, const char *what, claims_share_fn *done, v
 		done(arg, "?");
 		return;
 	}
-	*ask = (struct share_ask){what, done, arg};
+	*ask = (struct share_ask){done, arg};
 	datapath_ask(c->netd->datapath, 0, "port-shares", request, ASK_MS, on_replies, ask);
 	json_decref(request);
-}
-
-void claims_share_ask(struct claims *c, claims_share_fn *done, void *arg)
-{
-	ask_all(c, "shares", done, arg);
-}
-
-void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg)
-{
-	ask_all(c, "synced", done, arg);
 }
 
 static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	const struct claims *c = arg;
 
+	/* Release 0.2 also asks for "shares". */
 	peer_call_answer(call, json_pack("{sb sb}", "shares", 1, "synced",
 					 datapath_groups_current(c->netd->datapath)));
 }

@@ -111,17 +111,11 @@ static void wait_events(struct ctl_request *r)
 
 static ssize_t send_line(struct ctl_request *r, struct ctl_line *l)
 {
-	FDPASS_BUFFER(control, JSONLINE_FDS);
-	struct iovec iov = {.iov_base = l->data + l->done, .iov_len = l->len - l->done};
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
-	ssize_t sent;
+	ssize_t sent =
+		fdpass_send(r->in.fd, l->data + l->done, l->len - l->done, l->fds, l->n_fds, MSG_DONTWAIT);
 
-	fdpass_put(&msg, control.buf, l->fds, l->n_fds);
-	do
-		sent = sendmsg(r->in.fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
-	while (sent < 0 && errno == EINTR);
 	if (sent < 0)
-		return -errno;
+		return sent;
 	while (l->n_fds > 0)
 		close(l->fds[--l->n_fds]);
 	return sent;

@@ -395,7 +395,7 @@ void datapath_flows_clear_time_wait(struct datapath *dp, const char *app)
 {
 	struct waits w = {.dp = dp, .app = app};
 
-	if (!brings_sources(dp, app)) /* avoid a needless socket dump during the downtime */
+	if (!brings_sources(dp, app)) /* avoid a needless socket dump during the freeze */
 		return;
 	sockdiag_dump(dp->diag, IPPROTO_TCP, 1u << FIN_WAIT2 | 1u << TIME_WAIT, gather_time_wait, &w);
 	for (size_t i = 0; i < w.n; i++)

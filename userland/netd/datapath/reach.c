@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Only a test that the other node reports as done counts, so a slow, stopped or older node never causes an
+ * Only a test that the other node reports as done counts, so a slow or stopped node never causes an
  * alarm. The count starts again whenever the VIP's mode, director or interface changes.
  *
  * After a missed probe, this node watches its interface, and the other node sends two more frames: a probe

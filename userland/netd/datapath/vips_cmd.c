@@ -109,8 +109,6 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 		json_object_set_new(out, "node", json_string(node));
 		json_object_del(out, "index");
 		json_object_del(out, "waits");
-		if (!json_object_get(out, "datapath")) /* older releases support only eBPF */
-			json_object_set_new(out, "datapath", json_string("ebpf"));
 		return out;
 	}
 	item = json_object_get(answer, "error");
@@ -673,7 +671,7 @@ static void ask_nodes(struct request *r)
 	json_decref(req);
 }
 
-/* Older releases do not know this request. That is acceptable for a new VIP with the default data path. */
+/* A node that does not respond is acceptable for a new VIP with the default data path. */
 static void datapath_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
@@ -689,7 +687,7 @@ static void datapath_checked(void *arg, json_t *answers)
 			continue;
 		ctl_fail(r->ctl, CTL_FAILED,
 			 refused ? field_string(answer, "remedy")
-				 : "all nodes must respond and run this release; `datapath` in netd.conf "
+				 : "all nodes must respond; `datapath` in netd.conf "
 				   "selects the "
 				   "data path of a single node",
 			 "node %s: %s", node, error);

@@ -151,7 +151,7 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
 			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
 	char **argv = sd_booted() > 0 ? scoped : direct;
-	int err = spawn_detached(n->loop, argv, stream);
+	int err = spawn(n->loop, &(struct spawn){argv, .input_fd = stream}, NULL);
 
 	if (err)
 		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));

@@ -1,14 +1,46 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Starts helper programs whose exit status netd does not need. */
+/*
+ * Starts a child process of netd, in a session of its own and with netd's standard error. The child is reaped,
+ * but does not delay netd's shutdown. Input and output are files in memory, so neither side can block the other.
+ */
 #ifndef SSI_SPAWN_H
 #define SSI_SPAWN_H
 
 #include <uv.h>
 
-/*
- * Runs `argv` in a new session with `input` as its stdin, and with netd's stderr as its stdout and stderr.
- * The child is reaped, but does not delay netd's shutdown. Returns 0 or -errno.
- */
-int spawn_detached(uv_loop_t *loop, char **argv, int input);
+#define SPAWN_OUTPUT_MAX (256 << 10)
+/* The start of an environment for the operator's programs. */
+#define SPAWN_BASE_ENV "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root"
+
+enum spawn_output {
+	SPAWN_LOG,     /* standard output goes to netd's log */
+	SPAWN_CAPTURE, /* `done` gets the standard output */
+	SPAWN_SILENT,  /* standard output and standard error are discarded */
+};
+
+struct spawn_result {
+	int status;	     /* the exit status, or -1 after a signal or a timeout */
+	const char *failure; /* NULL on success, or completes a sentence whose subject is the program */
+	char *output;	     /* "" unless captured; the callback may modify the text */
+};
+
+struct spawn {
+	char **argv;
+	char **env;	   /* NULL: netd's environment */
+	const char *input; /* the text on standard input */
+	int input_fd;	   /* without `input`; 0: /dev/null */
+	enum spawn_output output;
+	unsigned int limit_ms; /* the process group is killed after this time; 0: no limit */
+	/* Optional. Called once from the event loop, unless spawn() fails or the child is abandoned. */
+	void (*done)(void *arg, const struct spawn_result *result);
+	void *arg;
+};
+
+struct child;
+
+/* Returns 0 or -errno. `out` may be NULL; *out is valid until `done` is called. */
+int spawn(uv_loop_t *loop, const struct spawn *s, struct child **out);
+/* Sends SIGTERM, and does not call `done`. *child may be NULL, and is set to NULL. */
+void spawn_abandon(struct child **child);
 
 #endif

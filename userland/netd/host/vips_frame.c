@@ -13,6 +13,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
 
 struct arp_frame {
@@ -56,15 +57,6 @@ static struct vips_frame frame_of(const void *data, size_t len)
 	return f;
 }
 
-static uint16_t checksum(const uint8_t *p, size_t len, uint32_t sum)
-{
-	for (size_t i = 0; i < len; i += 2)
-		sum += p[i] << 8 | p[i + 1];
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return htons(~sum);
-}
-
 /* ---- ARP ---- */
 static struct arp_frame arp_frame(uint16_t op, const struct ipaddr *target, const uint8_t from[6])
 {
@@ -92,7 +84,7 @@ static const uint8_t *arp_owner(const struct arp_frame *f, const struct ipaddr *
 /* The addresses directly precede the payload. With the length and protocol, they form the pseudo-header. */
 static uint16_t nd_checksum(const struct nd_frame *f, size_t payload)
 {
-	return checksum((const uint8_t *)&f->ip.ip6_src, 32 + payload, payload + IPPROTO_ICMPV6);
+	return checksum_end(payload + IPPROTO_ICMPV6, &f->ip.ip6_src, 32 + payload);
 }
 
 static struct vips_frame nd_frame(struct nd_frame *f, const struct ipaddr *to, const uint8_t from[6],
@@ -211,7 +203,7 @@ struct vips_frame vips_frame_reach(const struct ipaddr *own, const struct ipaddr
 	if (addr->family == DIP_INET) {
 		memcpy(&p4.ip.saddr, own->addr, 4);
 		memcpy(&p4.ip.daddr, addr->addr, 4);
-		p4.ip.check = checksum((const uint8_t *)&p4 + ETH_HLEN, sizeof(p4.ip), 0);
+		p4.ip.check = checksum_end(0, (const uint8_t *)&p4 + ETH_HLEN, sizeof(p4.ip));
 		f = frame_of(&p4, sizeof(p4));
 	} else {
 		p6.ip.ip6_flow = htonl(6u << 28);

@@ -95,7 +95,7 @@ void generation_pack(json_t *obj, const struct generation *g)
 		json_object_set_new(obj, "lineage", json_string(g->lineage));
 }
 
-/* Older versions of netd send only the number, without a lineage. */
+/* Early releases stored only the number, without a lineage. */
 void generation_unpack(json_t *obj, struct generation *g)
 {
 	const char *lineage = field_string(obj, "lineage");

@@ -10,7 +10,6 @@
  *
  * Majorities of configurations that differ by two changes need not overlap. However, any round in such a
  * configuration began before this node last heard from an earlier leader, so that time is included too.
- * Nodes of older releases do not reply.
  */
 #include <sys/param.h>
 

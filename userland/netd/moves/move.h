@@ -27,12 +27,6 @@
  */
 #define MOVE_ROUND_MS 86400000
 
-/*
- * The peer request "move-run" with the field "max_pause_ms". It has its own name so that an older node
- * rejects it instead of ignoring the limit.
- */
-#define MOVE_RUN_LIMITED "move-run-limited"
-
 struct move_source;
 struct move_target;
 
@@ -93,7 +87,7 @@ enum move_how {
 struct move_order {
 	uint32_t dst;
 	enum move_how how;
-	uint32_t max_pause_ms; /* limit for the estimated downtime, 0 if none */
+	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
 	unsigned int retries;  /* earlier attempts that met a momentary obstacle; see move_retry.c */
 	uint64_t until_ns;     /* uv_hrtime() at which retrying ends; valid after the first attempt */
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migration steps before the downtime: check for blockers, write the migration record, and do everything
+ * Migration steps before the freeze: check for blockers, write the migration record, and do everything
  * that can be done while the application runs. move_steps.c lists the order.
  */
 #include <errno.h>
@@ -201,8 +201,8 @@ static bool on_target_checked(void *arg, json_t *answer)
 				 move_source_target(s));
 	move_check_add_notes(s->checked, answer);
 	move_localhost_note(s, json_object_get(s->checked, "notes"));
-	move_placement_check(s->refusals, json_object_get(s->checked, "notes"),
-			     json_object_get(s->checked, "placement"), json_object_get(answer, "online"));
+	move_placement_check(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
+			     json_object_get(answer, "online"));
 	if (field_true(answer, "streams"))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
@@ -306,14 +306,10 @@ static bool prepare(void *arg)
 static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	const struct supervisor_status *here = supervisor_status(move_source_supervisor(s));
 
-	move_conns_confirm(&s->conns, here->conns && field_true(answer, "conns"));
-	s->rounds = here->rounds && field_true(answer, "rounds");
 	s->socket_state = field_true(answer, "socket_state");
-	s->awaits = field_true(answer, "awaits");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
-	s->alone = s->awaits && s->how != MOVE_STILL && field_true(answer, "alone");
+	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
 	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);
 	return true;
 }
@@ -324,7 +320,7 @@ const struct step source_prepare = {.begin = prepare, .done = prepared};
 
 /*
  * True if pre-copy would be worthwhile but the kernel cannot track dirty pages. All memory is then sent
- * during the downtime.
+ * during the freeze.
  */
 static bool is_untracked(const struct move_source *s)
 {
@@ -343,7 +339,7 @@ static bool rounds(void *arg)
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
 		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
-	if ((!s->tracks && !data) || !s->rounds)
+	if (!s->tracks && !data)
 		return false;
 	return move_steps_rounds(s, s->tracks ? s->memory : 0, data);
 }
@@ -376,7 +372,7 @@ const struct step source_rounds = {
 	.what = "pre-copy failed",
 };
 
-/* Estimate the downtime again, now that the result of pre-copy and the path of the connections are known. */
+/* Estimate the freeze again, now that the result of pre-copy and the path of the connections are known. */
 static bool check_limit(void *arg)
 {
 	struct move_source *s = arg;
@@ -484,32 +480,30 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_stream(
-		s, "move-image",
-		json_pack("{ss sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "ahead",
-			  1, "conns", s->conns.apart, "alone", s->alone, "memory", (json_int_t)s->memory,
-			  "pipes", s->awaits ? s->pipes : NULL, "sockets", move_fastpath_sockets(s->checked),
-			  "executed", json_object_get(s->checked, "executed")));
+	return move_steps_stream(s, "move-image",
+				 json_pack("{ss sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id",
+					   (json_int_t)s->id, "ahead", 1, "conns", s->conns.apart, "alone",
+					   s->alone, "memory", (json_int_t)s->memory, "pipes", s->pipes,
+					   "sockets", move_fastpath_sockets(s->checked), "executed",
+					   json_object_get(s->checked, "executed")));
 }
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
 
 /*
  * Opening the stream makes the target prepare its restore. A busy target can need seconds for that, which
- * should not become downtime.
+ * should not become freeze.
  */
 static bool await(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (!s->awaits)
-		return false;
 	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
 	return steps_peer(&s->steps, s->dst, "move-await",
 			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
 }
 
-/* After a timeout, the rest of the preparation lengthens the downtime by an unknown amount. */
+/* After a timeout, the rest of the preparation lengthens the freeze by an unknown amount. */
 static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;

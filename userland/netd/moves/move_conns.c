@@ -41,14 +41,6 @@ void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here,
 			 node);
 }
 
-void move_conns_confirm(struct move_conns *c, bool both)
-{
-	if (!c->apart || both)
-		return;
-	c->apart = false;
-	snprintf(c->why, sizeof(c->why), "one of the supervisors is from an older release");
-}
-
 void move_conns_show(const struct move_conns *c, json_t *o)
 {
 	json_object_set_new(o, "connections_by", json_string(c->apart ? "ssi_core" : "criu"));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Chooses how TCP connections are migrated: by ssi_core if both nodes and both supervisors support it,
+ * Chooses how TCP connections are migrated: by ssi_core if both nodes support it,
  * otherwise by CRIU.
  */
 #ifndef SSI_MOVE_CONNS_H
@@ -24,8 +24,6 @@ int move_conns_reads(const struct netd *n);
  */
 void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here, json_t *there,
 		       const char *node);
-/* Fall back to CRIU unless both supervisors support ssi_core. They may be older than netd. */
-void move_conns_confirm(struct move_conns *c, bool both);
 /* Add the fields connections_by and connections_why to a result. */
 void move_conns_show(const struct move_conns *c, json_t *o);
 

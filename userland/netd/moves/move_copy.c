@@ -21,6 +21,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/hold/hold.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
 
 #define RETURN_STEP_MS 100
@@ -91,26 +92,22 @@ static bool withdraw_token(struct move_target *t)
 
 /* ---- discarding the copy ---- */
 
-static void timer_free(uv_handle_t *h)
-{
-	free(h);
-}
-
 /*
  * Poll until the source has taken the application back, or has failed, in which case the application is
  * lost. Until then this node keeps queuing packets for its ports.
  */
-static void poll_returned(uv_timer_t *timer)
+static void poll_returned(void *arg)
 {
-	struct move_target *t = timer->data;
+	struct move_target *t = arg;
 	struct netd *n = t->netd;
 	struct app_value v;
 	struct move_value m;
 	bool stands = n->moves && objects_move(&n->sets, t->app, &m, NULL) && m.id == t->id;
 
-	if (stands && (m.step != MOVE_FLIPPED || member_alive(n->member, t->src)))
+	if (stands && (m.step != MOVE_FLIPPED || member_alive(n->member, t->src))) {
+		later_call(n->loop, RETURN_STEP_MS, poll_returned, t);
 		return;
-	uv_close((uv_handle_t *)timer, timer_free);
+	}
 	if (!n->moves)
 		return; /* netd is shutting down */
 	if (stands)
@@ -139,22 +136,17 @@ static json_t *returned_answer(const struct move_target *t)
 static bool return_to_source(struct move_target *t)
 {
 	struct app_value v = {};
-	uv_timer_t *timer;
 	struct move_value m;
 
 	if (t->state != TARGET_UNDOES || !member_alive(t->netd->member, t->src) ||
-	    !objects_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED ||
-	    !(timer = malloc(sizeof(*timer))))
+	    !objects_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED)
 		return false;
 	objects_app(&t->netd->sets, t->app, &v, NULL);
 	t->since_ms = v.since_ms;
 	move_target_set_state(t, TARGET_RETURNED);
 	if (t->restore) /* otherwise the source will ask again */
 		move_target_answer(t, returned_answer(t));
-	uv_timer_init(t->netd->loop, timer);
-	timer->data = t;
-	uv_timer_start(timer, poll_returned, RETURN_STEP_MS, RETURN_STEP_MS);
-	uv_unref((uv_handle_t *)timer); /* the timer must not delay netd's shutdown */
+	later_call(t->netd->loop, RETURN_STEP_MS, poll_returned, t);
 	return true;
 }
 
@@ -228,7 +220,7 @@ static void on_copy_running(struct move_target *t)
 	if (stats.dropped > stats.duplicates)
 		loss_report(t->app,
 			    "TCP peers retransmit them; migrate under less load if UDP clients do not",
-			    "%llu packets that arrived during the downtime were dropped",
+			    "%llu packets that arrived during the freeze were dropped",
 			    (unsigned long long)(stats.dropped - stats.duplicates));
 	answer = json_pack("{sI sI sI si}", "held_packets", (json_int_t)stats.packets, "held_duplicates",
 			   (json_int_t)stats.duplicates, "held_dropped",

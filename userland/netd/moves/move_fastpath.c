@@ -9,11 +9,13 @@
 #include <sys/stat.h>
 
 #include "userland/lib/proto/fastpath_probe.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/supervisors.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -27,7 +29,6 @@
 static struct stat passed;
 
 struct test {
-	uv_process_t process; /* must be first */
 	struct netd *netd;
 	struct peer_call *call; /* NULL if no request is waiting */
 	struct stat criu;
@@ -70,43 +71,31 @@ static void answer(struct peer_call *call, bool agrees)
 		peer_call_answer(call, json_pack("{sb}", "fastpath", agrees));
 }
 
-static void free_test(uv_handle_t *h)
+static void on_test_exit(void *arg, const struct spawn_result *result)
 {
-	free(h);
-}
+	_free_ struct test *t = arg;
 
-static void on_test_exit(uv_process_t *p, int64_t status, int sig)
-{
-	struct test *t = (struct test *)p;
-
-	if (status || sig)
+	if (result->failure)
 		log_warn("the fast path for TCP connections does not work on this node; see `netctl check`");
 	else
 		passed = t->criu;
-	if (!status && !sig && !t->call)
+	if (!result->failure && !t->call)
 		log_info("the fast path for TCP connections works on this node");
 	if (t->netd->apps) /* otherwise netd is shutting down */
-		answer(t->call, !status && !sig);
-	uv_close((uv_handle_t *)p, free_test);
+		answer(t->call, !result->failure);
 }
 
 static void run_test(struct netd *n, struct peer_call *call)
 {
-	char *args[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, NULL};
-	uv_process_options_t o = {.file = args[0], .args = args, .exit_cb = on_test_exit};
-	struct stat criu = find_program(n->conf.criu);
-	struct test *t = calloc(1, sizeof(*t));
+	char *argv[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, NULL};
+	struct test *t = must(malloc(sizeof(*t)));
 
-	if (t && uv_spawn(n->loop, &t->process, &o) == 0) {
-		t->netd = n;
-		t->call = call;
-		t->criu = criu;
-		uv_unref((uv_handle_t *)&t->process);
-		return;
+	*t = (struct test){n, call, find_program(n->conf.criu)};
+	if (spawn(n->loop, &(struct spawn){argv, .output = SPAWN_SILENT, .done = on_test_exit, .arg = t},
+		  NULL) < 0) {
+		free(t);
+		answer(call, false);
 	}
-	if (t)
-		uv_close((uv_handle_t *)&t->process, free_test);
-	answer(call, false);
 }
 
 /* An application that returns to its home node finds its first supervisor there, which may be older. */

@@ -3,8 +3,7 @@
  * Decides whether a dump may use the fast path for TCP connections (ckpt/fastpath/fastpath.h). Each node
  * that may restore the images must agree, and so must the source. A node agrees if a test of the fast path
  * has passed with its present CRIU executable. The test runs in the background when netd has started, and
- * whenever a request finds that it has not passed. Older releases do not know the request, which counts as a
- * refusal.
+ * whenever a request finds that it has not passed.
  *
  * The test clusters count, stop and kill CRIU's processes. They omit the test at the start by setting the
  * environment variable NETD_FASTPATH_TEST to "on-demand".

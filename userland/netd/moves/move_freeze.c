@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migration steps during the downtime: hold the ports, dump the application and send the images.
+ * Migration steps during the freeze: hold the ports, dump the application and send the images.
  * move_steps.c lists the order.
  */
 #include <errno.h>
@@ -132,7 +132,6 @@ const struct step source_held = {
 static bool dump(void *arg)
 {
 	struct move_source *s = arg;
-	_close_ int stream = -1;
 
 	datapath_hold_now(s->netd->datapath, s->app);
 	if (s->how != MOVE_STILL)
@@ -140,9 +139,8 @@ static bool dump(void *arg)
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
 	freeze_watch_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
-	if (supervisor_status(move_source_supervisor(s))->early)
-		stream = take_fd(s->stream);
-	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
+	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), take_fd(s->stream),
+				   MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */

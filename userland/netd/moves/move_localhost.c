@@ -50,12 +50,6 @@ static bool ask(struct move_source *s, uint32_t node)
 			  SERVED_MS);
 }
 
-/* An older release rejects the request. A target that is unreachable fails the migration. */
-static enum step_failure on_target_failed(void *arg, int status, json_t *error)
-{
-	return status < 0 ? STEP_FAILS : STEP_CONTINUES;
-}
-
 static enum step_failure on_other_failed(void *arg, int status, json_t *error)
 {
 	return STEP_CONTINUES;
@@ -74,8 +68,7 @@ static bool on_target_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_target = {
-	.begin = ask_target, .done = on_target_reply, .failed = on_target_failed};
+const struct step source_localhost_target = {.begin = ask_target, .done = on_target_reply};
 
 static bool ask_source(void *arg)
 {
@@ -198,8 +191,7 @@ static bool await_here(void *arg)
 
 /*
  * In the mode auto, an application without local connections can migrate without ssi-streams. Others wait
- * longer, because ssi-streams may still be loading its BPF programs on a busy node. In the mode follow, the
- * target may be an older release, which rejects the request but starts ssi-streams later.
+ * longer, because ssi-streams may still be loading its BPF programs on a busy node.
  */
 static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 {

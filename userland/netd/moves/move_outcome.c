@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/moves/check/move_data.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_images.h"
@@ -22,11 +23,6 @@
 
 #define ABORT_RETRY_MS 200
 #define ASK_STEP_MS    100
-
-static void timer_free(uv_handle_t *h)
-{
-	free(h);
-}
 
 /* Read this migration's current record. Returns false if there is none. */
 static bool source_record_read(struct move_source *s, struct move_value *m)
@@ -76,11 +72,10 @@ void move_source_ask_target(struct move_source *s)
 	json_decref(request);
 }
 
-static void source_ask_again(uv_timer_t *t)
+static void source_ask_again(void *arg)
 {
-	struct move_source *s = t->data;
+	struct move_source *s = arg;
 
-	uv_close((uv_handle_t *)t, timer_free);
 	if (!s->netd->moves)
 		return; /* netd is shutting down */
 	if (s->state != SOURCE_ENDED)
@@ -94,16 +89,9 @@ static void source_ask_again(uv_timer_t *t)
  */
 static void source_schedule_query(struct move_source *s)
 {
-	uv_timer_t *t = malloc(sizeof(*t));
-
-	if (!t)
-		return;
 	s->copy = COPY_AWAITED;
 	s->pending++;
-	uv_timer_init(s->netd->loop, t);
-	t->data = s;
-	uv_timer_start(t, source_ask_again, ASK_STEP_MS, 0);
-	uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
+	later_call(s->netd->loop, ASK_STEP_MS, source_ask_again, s);
 }
 
 /* ---- success: terminate the local copy ---- */
@@ -169,8 +157,8 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 		move_record_remove(s->netd, s->app);
 	source_connect_stdio(s);
 	if (s->resumed) {
-		log_notice("%s migrated to %s: downtime %.0f ms, total %.0f ms", s->app,
-			   move_source_target(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
+		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app, move_source_target(s),
+			   (double)(s->t_resumed - s->t_freeze) / 1e6,
 			   (double)(s->t_resumed - s->t_start) / 1e6);
 		move_estimate_learn(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
 		move_source_end(s, source_summary(s));
@@ -293,11 +281,10 @@ static void source_finish_unrecorded(struct move_source *s)
 }
 
 /* Retry the abort unless the outcome has been decided in the meantime. */
-static void source_abort_again(uv_timer_t *t)
+static void source_abort_again(void *arg)
 {
-	struct move_source *s = t->data;
+	struct move_source *s = arg;
 
-	uv_close((uv_handle_t *)t, timer_free);
 	if (!s->netd->moves)
 		return; /* netd is shutting down */
 	if (source_can_abort(s))
@@ -313,13 +300,9 @@ static void source_abort_again(uv_timer_t *t)
 static void source_abort_committed(void *arg, const struct kddm_result *result)
 {
 	struct move_source *s = arg;
-	uv_timer_t *t;
 
-	if (kddm_result_error(result) < 0 && source_can_abort(s) && (t = malloc(sizeof(*t)))) {
-		uv_timer_init(s->netd->loop, t);
-		t->data = s;
-		uv_timer_start(t, source_abort_again, ABORT_RETRY_MS, 0);
-		uv_unref((uv_handle_t *)t); /* the timer must not delay netd's shutdown */
+	if (kddm_result_error(result) < 0 && source_can_abort(s)) {
+		later_call(s->netd->loop, ABORT_RETRY_MS, source_abort_again, s);
 		return;
 	}
 	source_finish_unrecorded(s);

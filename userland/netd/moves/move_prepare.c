@@ -10,6 +10,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "move_conns.h"
@@ -33,11 +34,11 @@ bool move_target_supervisor_ready(struct netd *n, const char *app)
 	struct move_target *t = move_target_find(n, app);
 	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
 
+	/* Release 0.2 tests the fields that are always true. */
 	if (t && t->prepare)
-		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", can->rounds, "conns",
-						can->conns, "queues", datapath_pending_conns(n->datapath),
-						"awaits", can->awaits, "alone", can->alone, "socket_state",
-						true));
+		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", true, "conns", true,
+						"queues", datapath_pending_conns(n->datapath), "awaits", true,
+						"alone", can->alone, "socket_state", true));
 	return t;
 }
 
@@ -168,7 +169,6 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
  * yet.
  */
 struct prepare_later {
-	uv_timer_t timer;
 	struct netd *netd;
 	uint32_t from;
 	json_t *request;
@@ -206,27 +206,22 @@ static bool request_is_obsolete(struct prepare_later *l)
 	return (l->recorded && !there) || !member_alive(l->netd->member, l->from);
 }
 
-static void later_free(uv_handle_t *h)
+static void later_step(void *arg)
 {
-	struct prepare_later *l = h->data;
-
-	json_decref(l->request);
-	free(l);
-}
-
-static void later_step(uv_timer_t *t)
-{
-	struct prepare_later *l = t->data;
+	struct prepare_later *l = arg;
 	struct netd *n = l->netd;
 	bool over = n->apps && request_is_obsolete(l);
 
-	if (n->apps && !over && must_wait(l))
+	if (n->apps && !over && must_wait(l)) {
+		later_call(n->loop, LATER_STEP_MS, later_step, l);
 		return;
+	}
 	if (over)
 		peer_call_answer(l->call, answer_error(NULL, "the migration was aborted"));
 	else if (n->apps)
 		prepare(n, l->from, l->request, l->call);
-	uv_close((uv_handle_t *)t, later_free);
+	json_decref(l->request);
+	free(l);
 }
 
 static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -241,10 +236,7 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 	}
 	*l = now;
 	json_incref(request);
-	uv_timer_init(n->loop, &l->timer);
-	l->timer.data = l;
-	uv_timer_start(&l->timer, later_step, LATER_STEP_MS, LATER_STEP_MS);
-	uv_unref((uv_handle_t *)&l->timer);
+	later_call(n->loop, LATER_STEP_MS, later_step, l);
 }
 
 int move_prepare_start(struct netd *n)

@@ -6,7 +6,7 @@
  * - Refusals whose remedy begins with "try again", such as data that the program has yet to read.
  * - State that arose between the check and the freeze. If it lasts, the check of the next attempt names it.
  * - A port that the application opened between the hold and the freeze, as a proxy constantly does. The next
- *   attempt freezes the application before the hold, which adds the hold to the downtime.
+ *   attempt freezes the application before the hold, which adds the hold to the freeze.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +16,7 @@
 #include "move_source.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/host/later.h"
 
 #define MOMENTARY_REMEDY "try again"
 
@@ -28,7 +29,7 @@
 
 struct again {
 	struct again *next;
-	uv_timer_t timer;
+	struct later *timer;
 	struct netd *netd;
 	struct peer_call *call;
 	char app[APP_NAME_MAX];
@@ -38,11 +39,6 @@ struct again {
 
 static struct again *waiting; /* migrations waiting to be retried */
 
-static void again_free(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void again_end(struct again *a)
 {
 	struct again **p = &waiting;
@@ -50,15 +46,19 @@ static void again_end(struct again *a)
 	while (*p != a)
 		p = &(*p)->next;
 	*p = a->next;
-	uv_close((uv_handle_t *)&a->timer, again_free);
+	later_cancel(&a->timer);
+	free(a);
 }
 
-static void again_step(uv_timer_t *t)
+static void again_step(void *arg)
 {
-	struct again *a = t->data;
+	struct again *a = arg;
 
-	if (a->netd->moves && kddm_find(a->netd->sets.moves, a->app, strlen(a->app)) && ++a->steps < STEPS)
+	a->timer = NULL;
+	if (a->netd->moves && kddm_find(a->netd->sets.moves, a->app, strlen(a->app)) && ++a->steps < STEPS) {
+		a->timer = later_call(a->netd->loop, STEP_MS, again_step, a);
 		return;
+	}
 	if (a->netd->moves)
 		move_source_start(a->netd, a->app, &a->order, a->call);
 	again_end(a);
@@ -95,10 +95,7 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_order orde
 	snprintf(a->app, sizeof(a->app), "%s", app);
 	waiting = a;
 	log_info("migration of %s: retry %u follows in %u ms", app, order.retries, delay_ms);
-	uv_timer_init(n->loop, &a->timer);
-	a->timer.data = a;
-	uv_timer_start(&a->timer, again_step, delay_ms, STEP_MS);
-	uv_unref((uv_handle_t *)&a->timer); /* the timer must not delay netd's shutdown */
+	a->timer = later_call(n->loop, delay_ms, again_step, a);
 	return true;
 }
 
@@ -110,8 +107,7 @@ bool move_source_again(struct move_source *s)
 				   .retries = s->retries,
 				   .until_ns = s->until_ns};
 
-	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL &&
-	    supervisor_status(move_source_supervisor(s))->still) {
+	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL) {
 		order.how = MOVE_STILL;
 		order.retries = 0; /* this attempt differs from the earlier ones, so it is always made */
 	}

@@ -37,7 +37,7 @@ struct move_source {
 	uint64_t since_ms;
 	uint32_t dst;
 	enum move_how how;
-	uint32_t max_pause_ms; /* limit for the estimated downtime, 0 if none */
+	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
 	struct move_estimate estimate;
 	enum source_state state;
 	enum move_copy copy;
@@ -58,8 +58,6 @@ struct move_source {
 	int stream;
 	struct move_bulk bulk;
 	struct move_conns conns;
-	bool rounds;	   /* both supervisors support pre-copy */
-	bool awaits;	   /* the target reports when its CRIU is ready for the images */
 	bool alone;	   /* ssi-init is not migrated; the target starts its own */
 	bool socket_state; /* the target restores pending errors and UNIX accept queues */
 	bool queues;	   /* connections waiting for accept() are migrated */

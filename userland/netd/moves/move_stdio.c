@@ -16,6 +16,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
 
 #define RETRY_MS	 1000
@@ -32,7 +33,6 @@ struct introduction {
 	char place[NODE_NAME_MAX]; /* the node's name, if the node list was not known yet */
 	int tries;
 	uint64_t began; /* event loop time of the last attempt */
-	uv_timer_t retry;
 };
 
 static void connect_stdio(struct introduction *i);
@@ -48,22 +48,9 @@ static void introduction_end(struct introduction *i)
 	free(i);
 }
 
-static void retry_closed(uv_handle_t *h)
+static void retry(void *arg)
 {
-	connect_stdio(h->data);
-}
-
-static void retry(uv_timer_t *t)
-{
-	uv_close((uv_handle_t *)t, retry_closed);
-}
-
-static void connect_stdio_later(struct introduction *i, unsigned int ms)
-{
-	uv_timer_init(i->netd->loop, &i->retry);
-	i->retry.data = i;
-	uv_timer_start(&i->retry, retry, ms, 0);
-	uv_unref((uv_handle_t *)&i->retry); /* the timer must not delay netd's shutdown */
+	connect_stdio(arg);
 }
 
 /* The supervisor has the stream. Start over if the application has migrated again in the meantime. */
@@ -96,7 +83,7 @@ static void stdio_stream(void *arg, int status, int fd)
 	if (status < 0 && (lives || (member_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
 		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
 			 member_name(i->netd->member, i->node), answer_why(status, NULL));
-		connect_stdio_later(i, RETRY_MS);
+		later_call(i->netd->loop, RETRY_MS, retry, i);
 		return;
 	}
 	if (status < 0) {
@@ -119,7 +106,7 @@ static void connect_stdio(struct introduction *i)
 	json_t *hello;
 
 	if (k && !apps_settled(n)) { /* the application's location and the node list are not known yet */
-		connect_stdio_later(i, STARTUP_RETRY_MS);
+		later_call(i->netd->loop, STARTUP_RETRY_MS, retry, i);
 		return;
 	}
 	if (k && apps_started_here(n, i->app, &v))
@@ -210,15 +197,9 @@ struct question {
 	struct netd *netd;
 	uint32_t origin;
 	char app[APP_NAME_MAX];
-	uv_timer_t again;
 };
 
 static struct question *questions;
-
-static void question_free(uv_handle_t *h)
-{
-	free(h->data);
-}
 
 static void question_end(struct question *q)
 {
@@ -227,10 +208,10 @@ static void question_end(struct question *q)
 	while (*p != q)
 		p = &(*p)->next;
 	*p = q->next;
-	uv_close((uv_handle_t *)&q->again, question_free);
+	free(q);
 }
 
-static void question_ask(uv_timer_t *t);
+static void question_ask(void *arg);
 
 /* A restarting netd or a network failure does not mean that the supervisor is gone, so retry. */
 static void on_origin_reply(void *arg, int status, json_t *answer)
@@ -238,7 +219,7 @@ static void on_origin_reply(void *arg, int status, json_t *answer)
 	struct question *q = arg;
 
 	if (status < 0 && q->netd->apps && member_alive(q->netd->member, q->origin)) {
-		uv_timer_start(&q->again, question_ask, AGAIN_MS, 0);
+		later_call(q->netd->loop, AGAIN_MS, question_ask, q);
 		return;
 	}
 	if (q->netd->apps && (status < 0 || json_object_get(answer, "error")))
@@ -246,9 +227,9 @@ static void on_origin_reply(void *arg, int status, json_t *answer)
 	question_end(q);
 }
 
-static void question_ask(uv_timer_t *t)
+static void question_ask(void *arg)
 {
-	struct question *q = t->data;
+	struct question *q = arg;
 	json_t *request = json_pack("{ss}", "app", q->app);
 
 	if (q->netd->apps)
@@ -290,12 +271,9 @@ static void ask_origin(struct netd *n, struct supervisor *k)
 	q->netd = n;
 	q->origin = origin;
 	snprintf(q->app, sizeof(q->app), "%s", supervisor_name(k));
-	uv_timer_init(n->loop, &q->again);
-	uv_unref((uv_handle_t *)&q->again); /* the timer must not delay netd's shutdown */
-	q->again.data = q;
 	q->next = questions;
 	questions = q;
-	question_ask(&q->again);
+	question_ask(q);
 }
 
 /*

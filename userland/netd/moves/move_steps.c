@@ -41,7 +41,7 @@ static const struct step *const steps[] = {
 	&source_ready,	      /* start CRIU on the source */
 	&source_stream,	      /* open the image stream, which starts CRIU on the target */
 	&source_await,	      /* wait until the target's CRIU is ready */
-	/* move_freeze.c: the downtime. */
+	/* move_freeze.c: the freeze. */
 	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,	      /* put the ports on hold in one log entry */
 	&source_held,	      /* the target starts queuing their packets, then this node does */

@@ -12,6 +12,7 @@
 #include "move_images.h"
 #include "move_list.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/moves/program/program_sweep.h"
 #include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/program/warmup.h"
@@ -116,17 +117,11 @@ static void move_removed(void *arg, const struct kddm_object *old)
 		release_ended(n, app);
 }
 
-static void timer_free(uv_handle_t *h)
+static void resync_after_snapshot(void *arg)
 {
-	free(h);
-}
-
-static void resync_after_snapshot(uv_timer_t *t)
-{
-	struct netd *n = t->data;
+	struct netd *n = arg;
 	const struct kddm_object *obj;
 
-	uv_close((uv_handle_t *)t, timer_free);
 	if (!apps_settled(n))
 		return;
 	kddm_for_each(n->sets.moves, obj) move_changed(n, obj);
@@ -141,13 +136,8 @@ static void resync_after_snapshot(uv_timer_t *t)
 static void moves_reset(void *arg)
 {
 	struct netd *n = arg;
-	uv_timer_t *t = malloc(sizeof(*t));
 
-	if (!t)
-		return;
-	uv_timer_init(n->loop, t);
-	t->data = n;
-	uv_timer_start(t, resync_after_snapshot, 0, 0);
+	later_call(n->loop, 0, resync_after_snapshot, n);
 }
 
 static const struct kddm_linker move_linker = {
@@ -331,8 +321,7 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	n->moves->watches = w;
 	request = json_pack("{ss si sb si}", "app", app, "node", (int)member_find(n->member, node), "dry_run",
 			    dry_run, "max_pause_ms", (int)max_pause_ms);
-	peer_call(n->peers, v.node, max_pause_ms ? MOVE_RUN_LIMITED : "move-run", request, MOVE_ROUND_MS,
-		  migrate_done, w);
+	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
 }
 
@@ -345,11 +334,10 @@ struct move_run {
 
 static void move_run(void *arg);
 
-static void move_run_later(uv_timer_t *timer)
+static void move_run_later(void *arg)
 {
-	struct move_run *r = timer->data;
+	struct move_run *r = arg;
 
-	uv_close((uv_handle_t *)timer, timer_free);
 	if (r->netd->moves) /* otherwise netd is shutting down */
 		move_run(r);
 }
@@ -362,16 +350,12 @@ static bool await_previous_removal(struct move_run *r)
 {
 	const char *app = field_string(r->request, "app");
 	struct move_value m;
-	uv_timer_t *timer;
 
 	if (!app || r->waited_ms >= REMOVAL_MS || !objects_move(&r->netd->sets, app, &m, NULL) ||
-	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED) || !(timer = malloc(sizeof(*timer))))
+	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED))
 		return false;
 	r->waited_ms += REMOVAL_STEP_MS;
-	uv_timer_init(r->netd->loop, timer);
-	timer->data = r;
-	uv_timer_start(timer, move_run_later, REMOVAL_STEP_MS, 0);
-	uv_unref((uv_handle_t *)timer); /* the timer must not delay netd's shutdown */
+	later_call(r->netd->loop, REMOVAL_STEP_MS, move_run_later, r);
 	return true;
 }
 
@@ -428,7 +412,7 @@ int moves_start(struct netd *n)
 	n->moves = m;
 	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_migrate, n);
 	err = peer_handle(n->peers, "move-run", peer_move_run, n)
-		      ?: peer_handle(n->peers, MOVE_RUN_LIMITED, peer_move_run, n);
+		      ?: peer_handle(n->peers, "move-run-limited", peer_move_run, n); /* from release 0.2 */
 	if (!err)
 		err = move_target_start(n);
 	if (!err)

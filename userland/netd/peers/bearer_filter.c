@@ -16,404 +16,139 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <libmnl/libmnl.h>
-#include <linux/netfilter.h>
-#include <linux/netfilter/nf_tables.h>
-#include <linux/netfilter/nfnetlink.h>
 #include <net/ethernet.h>
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
 
+#include "userland/lib/kernel/nft.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
-#define BEARERS_MAX    16
-#define BUFFER	       163840 /* holds a whole transaction: 7 KiB per bearer */
-#define PRIORITY       -500   /* before any hook that might forward a frame */
+#define BEARERS_MAX    16   /* each takes 7 KiB of NFT_BATCH_SIZE */
+#define PRIORITY       -500 /* before any hook that might forward a frame */
 #define PROTO_TIPC     0x88ca
 #define PROTO_8021Q    0x8100
 #define PROTO_8021AD   0x88a8
 #define TIPC_ENCRYPTED 0xe0 /* version 7, in the first three bits of the header */
 
 struct bearer_filter {
-	struct mnl_socket *rules, *events; /* `rules` owns the table */
+	struct nl *rules, *events; /* `rules` owns the table */
 	uv_poll_t poll;
 	char bearer[BEARERS_MAX][IF_NAMESIZE];
 	size_t n_bearers;
 	bool owned, broken;
 };
 
-/* The messages of one transaction. */
-struct batch {
-	char buf[BUFFER];
-	size_t len;
-	uint32_t seq, first;
-};
-
-/* ---- messages ---- */
-
-static struct nlmsghdr *batch_message(struct batch *b, uint16_t type, uint16_t flags)
-{
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(b->buf + b->len);
-	struct nfgenmsg *nfg = mnl_nlmsg_put_extra_header(nlh, sizeof(*nfg));
-
-	nlh->nlmsg_type = (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type);
-	nlh->nlmsg_flags = NLM_F_REQUEST | flags;
-	nlh->nlmsg_seq = b->seq++;
-	nfg->nfgen_family = NFPROTO_NETDEV;
-	nfg->version = NFNETLINK_V0;
-	return nlh;
-}
-
-static void batch_add(struct batch *b, const struct nlmsghdr *nlh)
-{
-	b->len += MNL_ALIGN(nlh->nlmsg_len);
-}
-
-static void batch_edge(struct batch *b, uint16_t type)
-{
-	struct nlmsghdr *nlh = batch_message(b, 0, 0);
-	struct nfgenmsg *nfg = mnl_nlmsg_get_payload(nlh);
-
-	nlh->nlmsg_type = type;
-	nfg->nfgen_family = AF_UNSPEC;
-	nfg->res_id = htons(NFNL_SUBSYS_NFTABLES);
-	batch_add(b, nlh);
-}
-
-static void batch_begin(struct batch *b)
-{
-	b->len = 0;
-	b->first = b->seq;
-	batch_edge(b, NFNL_MSG_BATCH_BEGIN);
-}
-
-/* Read replies up to the one for the last message. Returns the first error. */
-static int batch_answers(struct batch *b, struct mnl_socket *nl, uint32_t last)
-{
-	char buf[8192];
-	int error = 0;
-
-	for (;;) {
-		ssize_t len = mnl_socket_recvfrom(nl, buf, sizeof(buf));
-		const struct nlmsghdr *nlh = (void *)buf;
-		int left = (int)len;
-
-		if (len < 0)
-			return error ? error : -errno;
-		for (; mnl_nlmsg_ok(nlh, left); nlh = mnl_nlmsg_next(nlh, &left)) {
-			const struct nlmsgerr *e = mnl_nlmsg_get_payload(nlh);
-
-			if (nlh->nlmsg_type != NLMSG_ERROR || nlh->nlmsg_seq - b->first > last - b->first)
-				continue;
-			if (e->error && !error)
-				error = e->error;
-			if (nlh->nlmsg_seq == last)
-				return error;
-		}
-	}
-}
-
-static int batch_send(struct batch *b, struct mnl_socket *nl, struct nlmsghdr *last)
-{
-	uint32_t seq = last->nlmsg_seq;
-
-	last->nlmsg_flags |= NLM_F_ACK;
-	batch_edge(b, NFNL_MSG_BATCH_END);
-	if (mnl_socket_sendto(nl, b->buf, b->len) < 0)
-		return -errno;
-	return batch_answers(b, nl, seq);
-}
-
-/* ---- expressions: nested attributes with a name and data ---- */
-
-struct expression {
-	struct nlattr *element, *data;
-};
-
-static struct expression expression_start(struct nlmsghdr *nlh, const char *name)
-{
-	struct expression e;
-
-	e.element = mnl_attr_nest_start(nlh, NFTA_LIST_ELEM);
-	mnl_attr_put_strz(nlh, NFTA_EXPR_NAME, name);
-	e.data = mnl_attr_nest_start(nlh, NFTA_EXPR_DATA);
-	return e;
-}
-
-static void expression_end(struct nlmsghdr *nlh, struct expression e)
-{
-	mnl_attr_nest_end(nlh, e.data);
-	mnl_attr_nest_end(nlh, e.element);
-}
-
-static void put_be32(struct nlmsghdr *nlh, uint16_t type, uint32_t value)
-{
-	mnl_attr_put_u32(nlh, type, htonl(value));
-}
-
-static void put_value(struct nlmsghdr *nlh, uint16_t type, const void *value, size_t len)
-{
-	struct nlattr *nest = mnl_attr_nest_start(nlh, type);
-
-	mnl_attr_put(nlh, NFTA_DATA_VALUE, len, value);
-	mnl_attr_nest_end(nlh, nest);
-}
-
-static void match_equal(struct nlmsghdr *nlh, const void *value, size_t len)
-{
-	struct expression e = expression_start(nlh, "cmp");
-
-	put_be32(nlh, NFTA_CMP_SREG, NFT_REG_1);
-	put_be32(nlh, NFTA_CMP_OP, NFT_CMP_EQ);
-	put_value(nlh, NFTA_CMP_DATA, value, len);
-	expression_end(nlh, e);
-}
-
-/*
- * Always match a range. nft 1.1 uses a single-protocol match to interpret the following payload matches,
- * and fails an assertion when it lists such a rule.
- */
-static void match_protocol(struct nlmsghdr *nlh, uint16_t from, uint16_t to)
-{
-	struct expression e = expression_start(nlh, "meta");
-	uint16_t first = htons(from), last = htons(to);
-
-	put_be32(nlh, NFTA_META_KEY, NFT_META_PROTOCOL);
-	put_be32(nlh, NFTA_META_DREG, NFT_REG_1);
-	expression_end(nlh, e);
-	e = expression_start(nlh, "range");
-	put_be32(nlh, NFTA_RANGE_SREG, NFT_REG_1);
-	put_be32(nlh, NFTA_RANGE_OP, NFT_RANGE_EQ);
-	put_value(nlh, NFTA_RANGE_FROM_DATA, &first, sizeof(first));
-	put_value(nlh, NFTA_RANGE_TO_DATA, &last, sizeof(last));
-	expression_end(nlh, e);
-}
-
-static void load(struct nlmsghdr *nlh, unsigned int offset, size_t len)
-{
-	struct expression e = expression_start(nlh, "payload");
-
-	put_be32(nlh, NFTA_PAYLOAD_DREG, NFT_REG_1);
-	put_be32(nlh, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
-	put_be32(nlh, NFTA_PAYLOAD_OFFSET, offset);
-	put_be32(nlh, NFTA_PAYLOAD_LEN, (uint32_t)len);
-	expression_end(nlh, e);
-}
-
-static void match_bytes(struct nlmsghdr *nlh, unsigned int offset, uint16_t value)
-{
-	uint16_t wire = htons(value);
-
-	load(nlh, offset, sizeof(wire));
-	match_equal(nlh, &wire, sizeof(wire));
-}
-
-static void match_masked(struct nlmsghdr *nlh, const void *mask, const void *value, size_t len)
-{
-	static const uint8_t zero[4];
-	struct expression e = expression_start(nlh, "bitwise");
-
-	put_be32(nlh, NFTA_BITWISE_SREG, NFT_REG_1);
-	put_be32(nlh, NFTA_BITWISE_DREG, NFT_REG_1);
-	put_be32(nlh, NFTA_BITWISE_LEN, (uint32_t)len);
-	put_value(nlh, NFTA_BITWISE_MASK, mask, len);
-	put_value(nlh, NFTA_BITWISE_XOR, zero, len);
-	expression_end(nlh, e);
-	match_equal(nlh, value, len);
-}
-
-static void match_encrypted(struct nlmsghdr *nlh, unsigned int offset)
-{
-	static const uint8_t crypted = TIPC_ENCRYPTED;
-
-	load(nlh, offset, sizeof(crypted));
-	match_masked(nlh, &crypted, &crypted, sizeof(crypted));
-}
-
-static void match_vlan_zero(struct nlmsghdr *nlh)
-{
-	static const uint8_t mask[2] = {0x0f, 0xff}, zero[2];
-
-	load(nlh, 0, sizeof(zero));
-	match_masked(nlh, mask, zero, sizeof(zero));
-}
-
-/*
- * Add the verdict. Drops are counted, so `nft list table netdev netssi` shows whether unencrypted frames
- * arrived.
- */
-static void put_verdict(struct nlmsghdr *nlh, uint32_t verdict)
-{
-	struct nlattr *data, *nest;
-	struct expression e;
-
-	if (verdict == NF_DROP)
-		expression_end(nlh, expression_start(nlh, "counter"));
-	e = expression_start(nlh, "immediate");
-	put_be32(nlh, NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
-	data = mnl_attr_nest_start(nlh, NFTA_IMMEDIATE_DATA);
-	nest = mnl_attr_nest_start(nlh, NFTA_DATA_VERDICT);
-	put_be32(nlh, NFTA_VERDICT_CODE, verdict);
-	mnl_attr_nest_end(nlh, nest);
-	mnl_attr_nest_end(nlh, data);
-	expression_end(nlh, e);
-}
-
 /* ---- rules ---- */
 
-struct rule {
-	struct nlmsghdr *nlh;
-	struct nlattr *expressions;
-};
-
-static struct rule rule_start(struct batch *b, const char *chain)
+/*
+ * Starts a rule for a range of protocols. nft 1.1 uses a single-protocol match to interpret the following
+ * payload matches, and fails an assertion when it lists such a rule.
+ */
+static void rule_for(struct nft_batch *b, const char *chain, uint16_t from, uint16_t to)
 {
-	struct rule r = {.nlh = batch_message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND)};
+	uint16_t first = htons(from), last = htons(to);
 
-	mnl_attr_put_strz(r.nlh, NFTA_RULE_TABLE, BEARER_FILTER_TABLE);
-	mnl_attr_put_strz(r.nlh, NFTA_RULE_CHAIN, chain);
-	r.expressions = mnl_attr_nest_start(r.nlh, NFTA_RULE_EXPRESSIONS);
-	return r;
-}
-
-static struct nlmsghdr *rule_end(struct batch *b, struct rule r, uint32_t verdict)
-{
-	put_verdict(r.nlh, verdict);
-	mnl_attr_nest_end(r.nlh, r.expressions);
-	batch_add(b, r.nlh);
-	return r.nlh;
-}
-
-/* The first rule accepts IPv4 and ARP, the second IPv6. */
-static void rules_others(struct batch *b, const char *chain)
-{
-	struct rule r = rule_start(b, chain);
-
-	match_protocol(r.nlh, 0, PROTO_8021Q - 1);
-	rule_end(b, r, NF_ACCEPT);
-	r = rule_start(b, chain);
-	match_protocol(r.nlh, PROTO_8021Q + 1, PROTO_8021AD - 1);
-	rule_end(b, r, NF_ACCEPT);
-}
-
-static void rules_plain(struct batch *b, const char *chain)
-{
-	struct rule r = rule_start(b, chain);
-
-	match_protocol(r.nlh, PROTO_TIPC, PROTO_TIPC);
-	match_encrypted(r.nlh, 0);
-	rule_end(b, r, NF_ACCEPT);
-	r = rule_start(b, chain);
-	match_protocol(r.nlh, PROTO_TIPC, PROTO_TIPC);
-	rule_end(b, r, NF_DROP);
+	nft_add_rule(b, chain);
+	nft_load_meta(b, NFT_META_PROTOCOL);
+	nft_compare_range(b, &first, &last, sizeof(first));
 }
 
 /* The network header points to the second VLAN tag: two bytes of ID, then two bytes of protocol. */
-static struct nlmsghdr *rules_tagged(struct batch *b, const char *chain, uint16_t tag)
+static void rule_for_tagged(struct nft_batch *b, const char *chain, uint16_t tag, uint16_t protocol)
+{
+	uint16_t wire = htons(protocol);
+
+	rule_for(b, chain, tag, tag);
+	nft_load_header(b, 2, sizeof(wire));
+	nft_compare(b, NFT_CMP_EQ, &wire, sizeof(wire));
+}
+
+static void match_masked(struct nft_batch *b, size_t offset, const void *mask, const void *value, size_t len)
+{
+	nft_load_header(b, offset, len);
+	nft_mask(b, mask, len);
+	nft_compare(b, NFT_CMP_EQ, value, len);
+}
+
+static void accept_encrypted(struct nft_batch *b, size_t offset)
+{
+	static const uint8_t encrypted = TIPC_ENCRYPTED;
+
+	match_masked(b, offset, &encrypted, &encrypted, sizeof(encrypted));
+	nft_verdict(b, NF_ACCEPT);
+}
+
+/* Drops are counted, so `nft list table netdev netssi` shows whether unencrypted frames arrived. */
+static void drop(struct nft_batch *b)
+{
+	nft_statement(b, "counter");
+	nft_verdict(b, NF_DROP);
+}
+
+static void rules_tagged(struct nft_batch *b, const char *chain, uint16_t tag)
 {
 	static const uint16_t third[] = {PROTO_8021Q, PROTO_8021AD};
-	struct rule r = rule_start(b, chain);
-	struct nlmsghdr *last = NULL;
+	static const uint8_t vlan_id[2] = {0x0f, 0xff}, zero[2];
 
-	match_protocol(r.nlh, tag, tag);
-	match_bytes(r.nlh, 2, PROTO_TIPC);
-	match_encrypted(r.nlh, 4);
-	rule_end(b, r, NF_ACCEPT);
-	r = rule_start(b, chain);
-	match_protocol(r.nlh, tag, tag);
-	match_bytes(r.nlh, 2, PROTO_TIPC);
-	rule_end(b, r, NF_DROP);
+	rule_for_tagged(b, chain, tag, PROTO_TIPC);
+	accept_encrypted(b, 4);
+	rule_for_tagged(b, chain, tag, PROTO_TIPC);
+	drop(b);
 	for (size_t i = 0; i < sizeof(third) / sizeof(third[0]); i++) {
-		r = rule_start(b, chain);
-		match_protocol(r.nlh, tag, tag);
-		match_vlan_zero(r.nlh);
-		match_bytes(r.nlh, 2, third[i]);
-		last = rule_end(b, r, NF_DROP);
+		rule_for_tagged(b, chain, tag, third[i]);
+		match_masked(b, 0, vlan_id, zero, sizeof(zero));
+		drop(b);
 	}
-	return last;
 }
 
-static void put_table(struct batch *b, uint16_t type, uint32_t table_flags)
+static void write_chain(struct nft_batch *b, const char *bearer)
 {
-	struct nlmsghdr *nlh = batch_message(b, type, type == NFT_MSG_NEWTABLE ? NLM_F_CREATE : 0);
-
-	mnl_attr_put_strz(nlh, NFTA_TABLE_NAME, BEARER_FILTER_TABLE);
-	if (type == NFT_MSG_NEWTABLE)
-		put_be32(nlh, NFTA_TABLE_FLAGS, table_flags);
-	batch_add(b, nlh);
-}
-
-static void put_chain(struct batch *b, const char *interface)
-{
-	struct nlmsghdr *nlh = batch_message(b, NFT_MSG_NEWCHAIN, NLM_F_CREATE);
-	struct nlattr *hook;
-
-	mnl_attr_put_strz(nlh, NFTA_CHAIN_TABLE, BEARER_FILTER_TABLE);
-	mnl_attr_put_strz(nlh, NFTA_CHAIN_NAME, interface);
-	hook = mnl_attr_nest_start(nlh, NFTA_CHAIN_HOOK);
-	put_be32(nlh, NFTA_HOOK_HOOKNUM, NF_NETDEV_INGRESS);
-	put_be32(nlh, NFTA_HOOK_PRIORITY, (uint32_t)PRIORITY);
-	mnl_attr_put_strz(nlh, NFTA_HOOK_DEV, interface);
-	mnl_attr_nest_end(nlh, hook);
-	put_be32(nlh, NFTA_CHAIN_POLICY, NF_ACCEPT);
-	mnl_attr_put_strz(nlh, NFTA_CHAIN_TYPE, "filter");
-	batch_add(b, nlh);
-}
-
-/* Flush the existing rules in the same transaction that adds the new ones. */
-static void put_flush_chain(struct batch *b, const char *chain)
-{
-	struct nlmsghdr *nlh = batch_message(b, NFT_MSG_DELRULE, 0);
-
-	mnl_attr_put_strz(nlh, NFTA_RULE_TABLE, BEARER_FILTER_TABLE);
-	mnl_attr_put_strz(nlh, NFTA_RULE_CHAIN, chain);
-	batch_add(b, nlh);
+	nft_empty_chain(b, &(struct nft_chain){bearer, "filter", NF_NETDEV_INGRESS, PRIORITY, bearer});
+	rule_for(b, bearer, 0, PROTO_8021Q - 1); /* IPv4 and ARP */
+	nft_verdict(b, NF_ACCEPT);
+	rule_for(b, bearer, PROTO_8021Q + 1, PROTO_8021AD - 1); /* IPv6 */
+	nft_verdict(b, NF_ACCEPT);
+	rule_for(b, bearer, PROTO_TIPC, PROTO_TIPC);
+	accept_encrypted(b, 0);
+	rule_for(b, bearer, PROTO_TIPC, PROTO_TIPC);
+	drop(b);
+	rules_tagged(b, bearer, PROTO_8021Q);
+	rules_tagged(b, bearer, PROTO_8021AD);
 }
 
 /* With `recreate`, delete and recreate the table because the existing one cannot be modified. */
-static int write_table(struct bearer_filter *f, struct batch *b, uint32_t flags, bool recreate)
+static int write_table(struct bearer_filter *f, uint32_t flags, bool recreate)
 {
-	struct nlmsghdr *last = NULL;
+	_free_ struct nft_batch *b = nft_begin(BEARER_FILTER_TABLE, NFPROTO_NETDEV);
+	bool any = false;
 
-	batch_begin(b);
-	if (recreate) {
-		put_table(b, NFT_MSG_NEWTABLE, 0);
-		put_table(b, NFT_MSG_DELTABLE, 0);
-	}
-	put_table(b, NFT_MSG_NEWTABLE, flags);
+	if (recreate)
+		nft_delete_table(b);
+	nft_add_table(b, flags);
 	for (size_t i = 0; i < f->n_bearers; i++) {
 		/* the interface is gone, and with it its chain and bearer */
 		if (!if_nametoindex(f->bearer[i]))
 			continue;
-		put_chain(b, f->bearer[i]);
-		put_flush_chain(b, f->bearer[i]);
-		rules_others(b, f->bearer[i]);
-		rules_plain(b, f->bearer[i]);
-		rules_tagged(b, f->bearer[i], PROTO_8021Q);
-		last = rules_tagged(b, f->bearer[i], PROTO_8021AD);
+		write_chain(b, f->bearer[i]);
+		any = true;
 	}
-	return last ? batch_send(b, f->rules, last) : 0;
+	return any ? nft_commit(b, f->rules) : 0;
 }
 
 static int filter_write(struct bearer_filter *f)
 {
 	const uint32_t owned = NFT_TABLE_F_OWNER | NFT_TABLE_F_PERSIST;
-	struct batch *b = calloc(1, sizeof(*b));
 	int r = -EOPNOTSUPP;
 
-	if (!b)
-		return -ENOMEM;
-	b->seq = 1;
 	if (f->owned) {
-		r = write_table(f, b, owned, false);
+		r = write_table(f, owned, false);
 		if (r < 0)
-			r = write_table(f, b, owned, true);
+			r = write_table(f, owned, true);
 	}
 	if (r == -EOPNOTSUPP || r == -EINVAL)
-		r = write_table(f, b, 0, false);
-	free(b);
+		r = write_table(f, 0, false);
 	f->broken = r < 0;
 	return r;
 }
@@ -434,7 +169,8 @@ static bool is_foreign_change(const struct bearer_filter *f, const struct nlmsgh
 	const struct nfgenmsg *nfg;
 
 	if (NFNL_SUBSYS_ID(nlh->nlmsg_type) != NFNL_SUBSYS_NFTABLES ||
-	    nlh->nlmsg_len < NLMSG_LENGTH(sizeof(*nfg)) || nlh->nlmsg_pid == mnl_socket_get_portid(f->rules))
+	    nlh->nlmsg_len < NLMSG_LENGTH(sizeof(*nfg)) ||
+	    nlh->nlmsg_pid == mnl_socket_get_portid(f->rules->sock))
 		return false;
 	nfg = mnl_nlmsg_get_payload(nlh);
 	switch (NFNL_MSG_TYPE(nlh->nlmsg_type)) {
@@ -480,7 +216,7 @@ static void on_events(uv_poll_t *p, int status, int events)
 		const struct nlmsghdr *nlh = (void *)buf;
 		int left;
 
-		len = recv(mnl_socket_get_fd(f->events), buf, sizeof(buf), MSG_DONTWAIT);
+		len = recv(mnl_socket_get_fd(f->events->sock), buf, sizeof(buf), MSG_DONTWAIT);
 		if (len < 0 && errno == ENOBUFS) /* the lost events may have concerned this table */
 			changed = true;
 		else if (len <= 0)
@@ -494,39 +230,19 @@ static void on_events(uv_poll_t *p, int status, int events)
 
 /* ---- lifecycle ---- */
 
-static struct mnl_socket *nl_open(unsigned int groups)
-{
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-	const struct timeval limit = {.tv_sec = 1};
-
-	if (!nl)
-		return NULL;
-	if (mnl_socket_bind(nl, groups, MNL_SOCKET_AUTOPID) < 0) {
-		mnl_socket_close(nl);
-		return NULL;
-	}
-	setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-	return nl;
-}
-
 int bearer_filter_new(uv_loop_t *loop, bool owned, struct bearer_filter **out)
 {
-	struct bearer_filter *f = calloc(1, sizeof(*f));
+	struct bearer_filter *f = must(calloc(1, sizeof(*f)));
+	int r = nl_open(NETLINK_NETFILTER, 0, 0, &f->rules)
+			?: nl_open(NETLINK_NETFILTER, 1u << (NFNLGRP_NFTABLES - 1), 0, &f->events);
 
-	if (!f)
-		return -ENOMEM;
-	f->owned = owned;
-	f->rules = nl_open(0);
-	f->events = f->rules ? nl_open(1u << (NFNLGRP_NFTABLES - 1)) : NULL;
-	if (!f->events) {
-		int r = -errno;
-
-		if (f->rules)
-			mnl_socket_close(f->rules);
+	if (r < 0) {
+		nl_close(f->rules);
 		free(f);
-		return r ? r : -EPROTONOSUPPORT;
+		return r;
 	}
-	uv_poll_init(loop, &f->poll, mnl_socket_get_fd(f->events));
+	f->owned = owned;
+	uv_poll_init(loop, &f->poll, mnl_socket_get_fd(f->events->sock));
 	f->poll.data = f;
 	uv_poll_start(&f->poll, UV_READABLE, on_events);
 	*out = f;
@@ -556,20 +272,13 @@ bool bearer_filter_check(struct bearer_filter *f)
 	return !f->broken;
 }
 
-static int remove_table(struct mnl_socket *nl)
+static int remove_table(struct nl *nl)
 {
-	struct batch *b = calloc(1, sizeof(*b));
-	struct nlmsghdr *last;
+	_free_ struct nft_batch *b = nft_begin(BEARER_FILTER_TABLE, NFPROTO_NETDEV);
 	int r;
 
-	if (!b)
-		return -ENOMEM;
-	b->seq = 1;
-	batch_begin(b);
-	last = (void *)(b->buf + b->len);
-	put_table(b, NFT_MSG_DELTABLE, 0);
-	r = batch_send(b, nl, last);
-	free(b);
+	nft_message(b, NFT_MSG_DELTABLE, 0);
+	r = nft_commit(b, nl);
 	return r == -ENOENT ? 0 : r;
 }
 
@@ -577,8 +286,8 @@ static void on_closed(uv_handle_t *h)
 {
 	struct bearer_filter *f = h->data;
 
-	mnl_socket_close(f->events);
-	mnl_socket_close(f->rules);
+	nl_close(f->events);
+	nl_close(f->rules);
 	free(f);
 }
 
@@ -593,10 +302,9 @@ void bearer_filter_free(struct bearer_filter *f, bool remove)
 
 int bearer_filter_cleanup(void)
 {
-	struct mnl_socket *nl = nl_open(0);
-	int r = nl ? remove_table(nl) : -errno;
+	struct nl *nl = NULL;
+	int r = nl_open(NETLINK_NETFILTER, 0, 0, &nl) ?: remove_table(nl);
 
-	if (nl)
-		mnl_socket_close(nl);
+	nl_close(nl);
 	return r;
 }

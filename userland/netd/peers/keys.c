@@ -20,6 +20,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/trim.h"
+#include "userland/lib/util/write_all.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16
@@ -153,17 +154,9 @@ int keys_unwrap(const uint8_t under[KEYS_BYTES], const char *text, uint8_t key[K
 
 /* ---- files ---- */
 
-static int write_all(int fd, const char *data, size_t len)
+static int write_synced(int fd, const char *data, size_t len)
 {
-	while (len) {
-		ssize_t n = write(fd, data, len);
-
-		if (n < 0)
-			return -errno;
-		data += n;
-		len -= (size_t)n;
-	}
-	return fsync(fd) < 0 ? -errno : 0;
+	return write_all(fd, data, len) ?: fsync(fd) < 0 ? -errno : 0;
 }
 
 static int sync_directory(const char *path)
@@ -192,7 +185,7 @@ int keys_file_write(const char *path, const char *text)
 	fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return -errno;
-	r = write_all(fd, text, strlen(text));
+	r = write_synced(fd, text, strlen(text));
 	if (!r && rename(beside, path) < 0)
 		r = -errno;
 	if (r < 0)

@@ -173,13 +173,13 @@ static void move_refused(struct round *r, json_t *reason, bool other_targets)
 	round_next(r);
 }
 
-static void move_accepted(struct round *r, json_t *downtime)
+static void move_accepted(struct round *r, json_t *freeze)
 {
 	struct plan_move *m = &r->move;
 
 	json_array_append_new(r->moves, json_pack("{ss ss ss ss sO* sO*}", "app", m->app->name, "from",
 						  m->app->node->name, "to", m->to->name, "reason", m->reason,
-						  "estimated_ms", r->estimate, "frozen_ms", downtime));
+						  "estimated_ms", r->estimate, "frozen_ms", freeze));
 	json_object_set_new(r->stays, m->app->name, json_null());
 	m->app->node->hot = r->call ? m->app->node->hot : 0; /* observe the effect before the next one */
 	plan_apply(m);

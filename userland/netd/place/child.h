@@ -3,17 +3,12 @@
 #ifndef SSI_PLACE_CHILD_H
 #define SSI_PLACE_CHILD_H
 
-#include <uv.h>
+#include "userland/netd/host/spawn.h"
 
 #define CHILD_MS 2000 /* after this time, the child's process group is killed */
 
-/*
- * `output` is the program's standard output, which the callback may modify. `failure` is NULL, or completes
- * a sentence whose subject is the program.
- */
-typedef void child_done_fn(void *arg, char *output, const char *failure);
 /* `argument` and `input` may be NULL. Calls `done` exactly once, possibly before it returns. */
 void child_run(uv_loop_t *loop, const char *program, const char *argument, const char *input,
-	       child_done_fn *done, void *arg);
+	       void (*done)(void *arg, const struct spawn_result *result), void *arg);
 
 #endif

@@ -47,7 +47,7 @@ struct drain {
 	json_t *idle;		 /* {APP: APP}: backends that stay, with no clients left */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uint64_t since_ms;	 /* uv_now() at the start */
-	int max_pause_ms;	 /* limit for each estimated downtime, or 0 */
+	int max_pause_ms;	 /* limit for each estimated freeze, or 0 */
 	uv_timer_t retry;
 };
 
@@ -242,8 +242,7 @@ static void drain_move(struct drain *d)
 	if (!json_equal(json_object_get(d->told, d->app), node))
 		drain_send_event(d, "moving");
 	json_object_set_new(d->told, d->app, node);
-	peer_call(d->netd->peers, d->node, d->max_pause_ms ? MOVE_RUN_LIMITED : "move-run", request,
-		  MOVE_ROUND_MS, drain_moved, d);
+	peer_call(d->netd->peers, d->node, "move-run", request, MOVE_ROUND_MS, drain_moved, d);
 	json_decref(request);
 }
 

@@ -88,8 +88,7 @@ static void on_checked(void *arg, uint32_t node, enum plan_outcome outcome, cons
 		submit(s);
 		return;
 	}
-	ctl_fail(s->request, CTL_FAILED,
-		 "`netctl load` shows the capacity; nodes that are down or run an older release do not count",
+	ctl_fail(s->request, CTL_FAILED, "`netctl load` shows the capacity; nodes that are down do not count",
 		 "the job can never start: %s", reason);
 	submission_free(s);
 }

@@ -221,10 +221,11 @@ static json_t *probe_error(const char *failure)
 	return run_parts_skipped(PROBES_DIR, &part) ? json_sprintf("%s; %s", part.text, part.remedy) : NULL;
 }
 
-static void on_probed(void *arg, char *output, const char *failure)
+static void on_probed(void *arg, const struct spawn_result *result)
 {
+	const char *failure = result->failure;
 	json_t *probes = json_object();
-	char name[64], more, *line;
+	char name[64], more, *line, *output = result->output;
 	double value;
 
 	while ((line = strsep(&output, "\n"))) {
@@ -257,7 +258,7 @@ static void begin(struct netd *n, int64_t window_ms)
 	if (access(PROBES_DIR, F_OK) == 0)
 		child_run(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
 	else
-		on_probed(NULL, none, NULL);
+		on_probed(NULL, &(struct spawn_result){.output = none});
 }
 
 static bool is_younger(int64_t ms)

@@ -149,19 +149,12 @@ static void on_placed(void *arg, uint32_t node, enum plan_outcome outcome, const
 		ctl_fail(c->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s", reason);
 }
 
-/* An older release cannot start a program for another node. */
-static void close_older(void *arg, struct plan *p)
-{
-	for (size_t i = 0; i < p->n_nodes; i++)
-		p->nodes[i].closed |= p->nodes[i].sample == PLAN_OLDER;
-}
-
 static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_rules rules = {.move = RULE_MOVE_AUTO};
 	const char *wrong = app_rules_parse(json_object_get(args, "rules"), &rules);
 	const char *name = field_string(args, "name");
-	struct place_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, close_older, on_placed, NULL};
+	struct place_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, NULL, on_placed, NULL};
 
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");

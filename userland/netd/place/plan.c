@@ -16,7 +16,7 @@
 
 #define IDLE 25 /* load up to which a node may take an application that saturates it */
 
-/* Smaller applications are not worth their downtime: 5 % of the node, or these amounts on large nodes. */
+/* Smaller applications are not worth their freeze: 5 % of the node, or these amounts on large nodes. */
 #define WORTH_LOAD   5
 #define WORTH_CPU    0.5
 #define WORTH_MEMORY (1 << 30)
@@ -201,8 +201,6 @@ const char *plan_refusal(const struct plan *p, const struct plan_app *app, const
 		return "the node has refused the application";
 	if (to->sample != PLAN_SAMPLED && occasion == RULES_BALANCE)
 		return "the node's load is unknown";
-	if (to->sample == PLAN_OLDER && app_rules_strict(&app->rules))
-		return "the node runs a release that ignores rules";
 	if (overbooks(app, to) && occasion != RULES_DRAIN)
 		return "the node has too few unreserved CPUs or too little unreserved memory";
 	verdict = verdict_on(app, to, occasion);
@@ -244,7 +242,7 @@ static bool is_similar(const struct plan_app *app, const struct plan_node *to, d
 
 /*
  * Returns the node with the fewest applications among those that have the best rank and about the least
- * load, so that measurement noise does not decide. A node of an older release counts as lightly loaded.
+ * load, so that measurement noise does not decide.
  */
 static struct plan_node *best_node(const struct plan *p, const struct plan_app *app,
 				   enum rules_occasion occasion, enum rank worst)

@@ -17,7 +17,6 @@
 
 enum plan_sample {
 	PLAN_SAMPLED,
-	PLAN_OLDER,  /* the node runs a release that neither measures load nor obeys rules */
 	PLAN_SILENT, /* the node did not respond */
 };
 

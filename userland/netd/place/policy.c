@@ -109,10 +109,11 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 	return valid;
 }
 
-static void on_answer(void *arg, char *output, const char *failure)
+static void on_answer(void *arg, const struct spawn_result *result)
 {
+	const char *failure = result->failure;
 	_free_ struct run *r = arg;
-	json_t *answer = json_loads(output, 0, NULL), *moves = json_object_get(answer, "moves");
+	json_t *answer = json_loads(result->output, 0, NULL), *moves = json_object_get(answer, "moves");
 	char why[POLICY_PROBLEM_SIZE];
 
 	if (!r->netd->datapath)

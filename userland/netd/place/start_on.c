@@ -85,7 +85,7 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
-	int err = spawn_detached(n->loop, argv, stream);
+	int err = spawn(n->loop, &(struct spawn){argv, .input_fd = stream}, NULL);
 
 	if (err)
 		log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), strerror(-err));

@@ -94,8 +94,7 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 	node->memory_total = (uint64_t)field_number(sample, "memory_total");
 	node->cpu = field_number(sample, "cpu");
 	node->memory = field_number(sample, "memory");
-	/* Only an error that the node itself sent has a code. */
-	node->sample = node->cpus ? PLAN_SAMPLED : json_object_get(sample, "code") ? PLAN_OLDER : PLAN_SILENT;
+	node->sample = node->cpus ? PLAN_SAMPLED : PLAN_SILENT;
 }
 
 static const char *why_held(struct netd *n, const char *name, const struct app_value *v)

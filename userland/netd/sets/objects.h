@@ -121,12 +121,12 @@ struct app_value {
 	uint64_t since_ms;
 	char cmd[256];		  /* truncated command line, for display */
 	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home() */
-	char health_why[128];	  /* why the last health check failed; older nodes drop this field */
-	/* Older nodes and the on_death rule drop these two; constraints_settle() restores them. */
+	char health_why[128];	  /* why the last health check failed */
+	/* The on_death rule drops these two; constraints_settle() restores them. */
 	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
 	struct app_rules rules;
-	uint8_t modes;	 /* see app_localhost.h; older nodes drop this field */
-	uint16_t caller; /* for display: the node of `ssi-run --node`, or 0; older nodes drop this field */
+	uint8_t modes;	 /* see app_localhost.h */
+	uint16_t caller; /* for display: the node of `ssi-run --node`, or 0 */
 };
 
 /*
@@ -146,7 +146,7 @@ struct move_value {
 	uint16_t round_mib; /* size of that iteration in MiB */
 	uint64_t since_ms;
 	char reason[160];  /* why the migration was aborted */
-	uint64_t still_ms; /* Unix time when the downtime began; 0: none, or written by an older node */
+	uint64_t still_ms; /* Unix time when the freeze began; 0: none, or written by an older node */
 };
 
 /*

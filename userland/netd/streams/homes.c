@@ -128,7 +128,7 @@ static bool is_early(const struct netd *n)
 	return !apps_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
 }
 
-/* Before its downtime, a migrating application still serves new clients on the source node. */
+/* Before its freeze, a migrating application still serves new clients on the source node. */
 static bool is_precopying(struct netd *n, const char *app)
 {
 	struct move_value m;

@@ -9,6 +9,7 @@
 #include "userland/lib/proto/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/streams.h"
@@ -16,18 +17,12 @@
 #define POLL_MS 1
 
 struct wait {
-	uv_timer_t timer;
 	struct netd *netd;
 	struct peer_call *call;
 	uint64_t until_ms;
 	int fd; /* the connection with the pending request, or negative */
 	struct streams_reply reply;
 };
-
-static void free_wait(uv_handle_t *timer)
-{
-	free(timer->data);
-}
 
 static bool has_answered(struct wait *w)
 {
@@ -45,18 +40,20 @@ static bool has_answered(struct wait *w)
 	return false;
 }
 
-static void poll_streams(uv_timer_t *timer)
+static void poll_streams(void *arg)
 {
-	struct wait *w = timer->data;
+	struct wait *w = arg;
 	bool ready = w->netd->member && has_answered(w);
 
-	if (!ready && uv_now(timer->loop) < w->until_ms)
+	if (!ready && uv_now(w->netd->loop) < w->until_ms) {
+		later_call(w->netd->loop, POLL_MS, poll_streams, w);
 		return;
+	}
 	peer_call_answer(w->call,
 			 ready ? json_pack("{sb}", "pending", w->reply.features & STREAMS_RECREATES_PENDING)
 			       : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
 	close_fd(&w->fd);
-	uv_close((uv_handle_t *)timer, free_wait);
+	free(w);
 }
 
 static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -70,10 +67,7 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	}
 	*w = (struct wait){.netd = n, .call = call, .until_ms = uv_now(n->loop) + READY_MS / 2, .fd = -1};
 	streams_wake(n);
-	uv_timer_init(n->loop, &w->timer);
-	uv_unref((uv_handle_t *)&w->timer);
-	w->timer.data = w;
-	uv_timer_start(&w->timer, poll_streams, 0, POLL_MS);
+	later_call(n->loop, 0, poll_streams, w);
 }
 
 int ready_start(struct netd *n)

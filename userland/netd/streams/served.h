@@ -23,7 +23,7 @@ struct netd;
 #define SERVED_PORT    "localhost:%u%s" /* the second argument is "" or "/udp" */
 
 int served_start(struct netd *n);
-/* Does the node that gave this answer relay connections? An older release answers with an error. */
+/* Does the node that gave this answer relay connections? */
 bool served_relays(json_t *answer);
 
 #endif

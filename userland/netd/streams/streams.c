@@ -17,6 +17,8 @@
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
@@ -31,54 +33,30 @@
 #define MIN_RESTART_INTERVAL_MS 1000
 #define RESTART_DELAY_MS	5000 /* restart delay; supervisors wait twice as long for ssi-streams */
 
-static uv_timer_t later;
-
-static void process_free(uv_handle_t *h)
+static void wake_later(void *arg)
 {
-	free(h);
-}
+	struct netd *n = arg;
 
-static void wake_later(uv_timer_t *t)
-{
-	streams_wake(t->data);
+	if (n->member) /* otherwise netd is shutting down */
+		streams_wake(n);
 }
 
 /* Restart ssi-streams after an abnormal exit, with a delay if the previous instance also died just now. */
-static void process_exited(uv_process_t *p, int64_t status, int sig)
+static void process_exited(void *arg, const struct spawn_result *result)
 {
 	static uint64_t last;
-	struct netd *n = p->data;
+	struct netd *n = arg;
 	uint64_t now = uv_now(n->loop);
 
-	uv_close((uv_handle_t *)p, process_free);
-	if (!status && !sig)
+	if (!result->failure)
 		return;
 	log_err("ssi-streams terminated unexpectedly: local connections of migrated applications may "
 		"be lost");
 	if (!last || now - last > MIN_RESTART_INTERVAL_MS)
 		streams_wake(n);
 	else
-		uv_timer_start(&later, wake_later, RESTART_DELAY_MS, 0);
+		later_call(n->loop, RESTART_DELAY_MS, wake_later, n);
 	last = now;
-}
-
-static int spawn(struct netd *n, uv_process_t *p)
-{
-	char *argv[] = {"ssi-streams", (char *)member_self_name(n->member),
-			(char *)streams_mode_names[localhost_mode(n)], homes_away(n) ? "away" : NULL, NULL};
-	uv_stdio_container_t stdio[3] = {
-		{.flags = UV_IGNORE},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-		{.flags = UV_INHERIT_FD, .data.fd = 2},
-	};
-	const uv_process_options_t o = {.exit_cb = process_exited,
-					.file = "ssi-streams",
-					.args = argv,
-					.stdio = stdio,
-					.stdio_count = 3,
-					.flags = UV_PROCESS_DETACHED};
-
-	return uv_spawn(n->loop, p, &o);
 }
 
 int streams_notify(struct netd *n)
@@ -92,23 +70,18 @@ int streams_notify(struct netd *n)
  */
 void streams_wake(struct netd *n)
 {
+	char *argv[] = {"ssi-streams", (char *)member_self_name(n->member),
+			(char *)streams_mode_names[localhost_mode(n)], homes_away(n) ? "away" : NULL, NULL};
 	_close_ int reply = streams_notify(n);
-	uv_process_t *p;
 	int err;
 
 	if (reply >= 0)
 		return;
-	p = calloc(1, sizeof(*p));
-	err = p ? spawn(n, p) : -ENOMEM;
-	if (err < 0) {
+	err = spawn(n->loop, &(struct spawn){argv, .done = process_exited, .arg = n}, NULL);
+	if (err < 0)
 		log_err("cannot start ssi-streams: %s", strerror(-err));
-		if (p)
-			uv_close((uv_handle_t *)p, process_free);
-		return;
-	}
-	p->data = n;
-	renewed_resend();
-	uv_unref((uv_handle_t *)p); /* netd exits without waiting for ssi-streams */
+	else
+		renewed_resend();
 }
 
 void streams_leave(void)
@@ -252,7 +225,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 }
 
 /*
- * A node of an older release, or in the mode stay, closes carriers without an error, and clients would wait
+ * A node in the mode stay closes carriers without an error, and clients would wait
  * forever. The mode auto is the default and must coexist with such nodes, so it asks first.
  */
 static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
@@ -481,9 +454,6 @@ int streams_start(struct netd *n)
 {
 	int err = peer_handle(n->peers, "stream-home", peer_home, n);
 
-	uv_timer_init(n->loop, &later);
-	uv_unref((uv_handle_t *)&later);
-	later.data = n;
 	uv_timer_init(n->loop, &replay_timer);
 	uv_unref((uv_handle_t *)&replay_timer);
 	replay_timer.data = n;

@@ -93,7 +93,7 @@ static void request_update(enum update kind)
 	due = kind > due ? kind : due;
 	if (!due || worker.fd >= 0)
 		return;
-	/* space_run() waits for a process of normal priority, which must not delay the end of the downtime. */
+	/* space_run() waits for a process of normal priority, which must not delay the end of the freeze. */
 	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
@@ -134,24 +134,15 @@ static void apply_list(int list)
 static int recv_names(void)
 {
 	char word;
-	int file = -1;
-	FDPASS_BUFFER(control, 1);
-	struct iovec iov = {&word, sizeof(word)};
-	struct msghdr m = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control.buf,
-			   .msg_controllen = sizeof(control.buf)};
-	ssize_t n = recvmsg(line.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-	const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+	int file;
+	ssize_t n = fdpass_recv(line.fd, &word, sizeof(word), &file, 1, MSG_DONTWAIT);
 
-	if (n < 0 && errno == EAGAIN)
+	if (n == -EAGAIN)
 		return -EAGAIN;
 	if (n > 0 && word == STREAMS_ASK_SERVES) {
 		served_sockets_report();
 		return -EAGAIN;
 	}
-	if (c && c->cmsg_type == SCM_RIGHTS)
-		memcpy(&file, CMSG_DATA(c), sizeof(file));
 	return file >= 0 ? file : n > 0 ? -ENODATA : -EPIPE;
 }
 

@@ -14,7 +14,7 @@
 
 /*
  * Remembers that the module is missing, because each lookup would make the kernel run modprobe and add to
- * the downtime.
+ * the freeze.
  */
 static bool is_missing;
 

@@ -9,7 +9,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/loop.h"
 
-#define DELAY_MS     50	  /* keeps the search out of the downtime of a migration */
+#define DELAY_MS     50	  /* keeps the search out of the freeze of a migration */
 #define SETTLE_MS    1000 /* a server may change the owner and mode of its socket after listen() */
 #define TIME_DIVISOR 50	  /* the search reads every fd, and may take only this fraction of the time */
 #define PAUSE_MAX_MS 5000

@@ -73,20 +73,10 @@ static long high_pid_base(void)
 
 static ssize_t receive(int fd, struct request *r, int *fds, int *n)
 {
-	FDPASS_BUFFER(control, SPACE_FDS);
-	struct iovec iov = {.iov_base = r, .iov_len = sizeof(*r)};
-	struct msghdr msg = {.msg_iov = &iov,
-			     .msg_iovlen = 1,
-			     .msg_control = control.buf,
-			     .msg_controllen = sizeof(control.buf)};
-	ssize_t got = recvmsg(fd, &msg, MSG_CMSG_CLOEXEC);
-	struct cmsghdr *c = got > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
+	ssize_t got = fdpass_recv(fd, r, sizeof(*r), fds, SPACE_FDS, 0);
 
-	*n = 0;
-	if (c && c->cmsg_type == SCM_RIGHTS) {
-		*n = (int)((c->cmsg_len - CMSG_LEN(0)) / sizeof(int));
-		memcpy(fds, CMSG_DATA(c), *n * sizeof(int));
-	}
+	for (*n = 0; *n < SPACE_FDS && fds[*n] >= 0; ++*n)
+		;
 	return got;
 }
 
@@ -286,16 +276,14 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 
 static int transact(struct space *s, const struct request *r, size_t len, const int *fds, int n)
 {
-	FDPASS_BUFFER(control, SPACE_FDS);
-	struct iovec iov = {.iov_base = (void *)r, .iov_len = len};
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	ssize_t sent;
 	pid_t answer;
 
 	if (s->init <= 0)
 		return -ESRCH;
-	fdpass_put(&msg, control.buf, fds, n);
-	if (sendmsg(s->ctl, &msg, MSG_NOSIGNAL) < 0)
-		return -errno;
+	sent = fdpass_send(s->ctl, r, len, fds, n, 0);
+	if (sent < 0)
+		return (int)sent;
 	if (recv(s->ctl, &answer, sizeof(answer), 0) != sizeof(answer))
 		return -ESRCH;
 	return answer;

@@ -369,7 +369,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 	int child[3] = {-1, -1, -1}, err;
 
 	json_object_update(order, migration.hints);
-	if (phase == TARGET_STARTS_WITH_IMAGES) /* the downtime has begun */
+	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
 		json_object_del(order, "executed");
 	early_exit_status = -1;
 	migrate_perf_open();

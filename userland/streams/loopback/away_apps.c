@@ -145,12 +145,9 @@ void away_app_forget(const char *app)
 
 static int tell_supervisor(const struct guest *g, char word, int file)
 {
-	FDPASS_BUFFER(control, 1);
-	struct iovec iov = {&word, sizeof(word)};
-	struct msghdr m = {.msg_iov = &iov, .msg_iovlen = 1};
+	ssize_t sent = fdpass_send(g->supervisor.fd, &word, sizeof(word), &file, file >= 0, MSG_DONTWAIT);
 
-	fdpass_put(&m, control.buf, &file, file >= 0);
-	return sendmsg(g->supervisor.fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+	return sent < 0 ? (int)sent : 0;
 }
 
 int away_app_send_names(const char *app, int file)

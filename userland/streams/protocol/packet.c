@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Parses and builds IP and TCP headers. The input may come from another node, so everything is validated. */
+#include "userland/lib/util/checksum.h"
 #include "userland/streams/protocol/packet.h"
 
 #include <arpa/inet.h>
@@ -96,19 +97,6 @@ int packet_read(const char *data, size_t len, struct packet *out)
 
 /* ---- building control segments ---- */
 
-/* RFC 1071 */
-static uint16_t checksum(const void *data, size_t len)
-{
-	const uint8_t *at = data;
-	uint32_t sum = 0;
-
-	for (size_t i = 0; i < len; i += 2)
-		sum += (uint32_t)(at[i] << 8 | at[i + 1]);
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return htons((uint16_t)~sum);
-}
-
 static size_t write_v4(const struct loopback_pair *p, uint8_t protocol, size_t payload, char *out)
 {
 	struct iphdr ip = {.version = 4,
@@ -119,7 +107,7 @@ static size_t write_v4(const struct loopback_pair *p, uint8_t protocol, size_t p
 
 	memcpy(&ip.saddr, p->from.addr + 12, sizeof(ip.saddr));
 	memcpy(&ip.daddr, p->to.addr + 12, sizeof(ip.daddr));
-	ip.check = checksum(&ip, sizeof(ip));
+	ip.check = checksum_end(0, &ip, sizeof(ip));
 	memcpy(out, &ip, sizeof(ip));
 	return sizeof(ip);
 }

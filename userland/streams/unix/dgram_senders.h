@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#define DGRAM_SENDERS_MAX 256 /* each costs downtime on the target, and any user can create them */
+#define DGRAM_SENDERS_MAX 256 /* each lengthens the freeze on the target, and any user can create them */
 
 struct dgram_sender {
 	struct sockaddr_un at;

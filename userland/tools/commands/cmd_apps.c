@@ -107,9 +107,7 @@ static int run_apps(struct netctl *c)
 		r = print_error(EXIT_FAILED, "see `netctl status`", "%s is not running; it is waiting on %s",
 				c->arg[0], field_string(json_array_get(result, 0), "node"));
 	else if (app)
-		r = print_error(EXIT_FAILED,
-				"check with `netctl nodes` that the node is up; older releases do not "
-				"support this query",
+		r = print_error(EXIT_FAILED, "check with `netctl nodes` that the node is up",
 				"node %s did not report which files %s uses", field_string(app, "node"),
 				field_string(app, "app"));
 	else

@@ -120,9 +120,9 @@ static void print_move(json_t *m, bool dry_run)
 	printf("%s %s from %s to %s: %s", field_text(m, "app"), dry_run ? "would migrate" : "migrated",
 	       field_text(m, "from"), field_text(m, "to"), field_text(m, "reason"));
 	if (json_object_get(m, "frozen_ms"))
-		printf(" (downtime %.0f ms)", field_number(m, "frozen_ms"));
+		printf(" (freeze %.0f ms)", field_number(m, "frozen_ms"));
 	else if (json_object_get(m, "estimated_ms"))
-		printf(" (estimated downtime %.0f ms)", field_number(m, "estimated_ms"));
+		printf(" (estimated freeze %.0f ms)", field_number(m, "estimated_ms"));
 	printf("\n");
 }
 

@@ -185,8 +185,8 @@ const struct netctl_command cmd_drain = {
 	.summary = "migrate all applications off a node and stop it from accepting new ones",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"},
-		    {"max-pause", "TIME", VALUE_DOWNTIME, NULL,
-		     "leave applications whose estimated downtime is longer"}},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		     "leave applications whose estimated freeze is longer"}},
 	.run = run_drain,
 };
 

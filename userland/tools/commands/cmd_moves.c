@@ -115,7 +115,7 @@ static void print_program(json_t *o, const char *between, const char *verb)
 	printf("%s%lld program %s (%s) %s to the target", between, n, n == 1 ? "file" : "files", size, verb);
 }
 
-/* If pre-copy could not shorten the downtime, print the reason. */
+/* If pre-copy could not shorten the freeze, print the reason. */
 static void print_rounds_end(json_t *o)
 {
 	const char *end = field_text(o, "rounds_end");
@@ -164,7 +164,7 @@ static void print_summary(json_t *o, const char *target)
 
 	printf("%s migrated to %s", field_string(o, "app") ?: "the application",
 	       field_string(o, "node") ?: target);
-	print_ms(o, "frozen_ms", "downtime", &separator);
+	print_ms(o, "frozen_ms", "freeze", &separator);
 	print_ms(o, "total_ms", "total", &separator);
 	print_count(o, "sockets", "socket", "sockets", &separator);
 	print_connections_by(o, " by ");
@@ -191,7 +191,7 @@ static void print_estimate(json_t *o)
 
 	if (!json_object_get(o, "estimated_ms"))
 		return;
-	printf("estimated downtime: %.0f ms", field_number(o, "estimated_ms"));
+	printf("estimated freeze: %.0f ms", field_number(o, "estimated_ms"));
 	json_object_foreach(json_object_get(o, "estimated_parts"), part, ms)
 	{
 		printf("%s%s %.0f", separator, part, json_number_value(ms));
@@ -272,9 +272,9 @@ const struct netctl_command cmd_migrate = {
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
 	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
-		     "only check whether the migration is possible, and estimate the downtime"},
-		    {"max-pause", "TIME", VALUE_DOWNTIME, NULL,
-		     "refuse if the estimated downtime is longer, for example 200ms"}},
+		     "only check whether the migration is possible, and estimate the freeze"},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		     "refuse if the estimated freeze is longer, for example 200ms"}},
 	.run = run_migrate,
 };
 

@@ -26,9 +26,7 @@ static int report_node_errors(json_t *list)
 
 		if (!json_object_get(o, "error"))
 			continue;
-		r = print_error(EXIT_FAILED,
-				"check with `netctl nodes` that the node is up; older releases do not "
-				"support this query",
+		r = print_error(EXIT_FAILED, "check with `netctl nodes` that the node is up",
 				"cannot list all processes on %s: %s", field_text(o, "node"),
 				field_text(o, "error"));
 		json_array_remove(list, i);

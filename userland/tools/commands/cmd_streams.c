@@ -67,10 +67,10 @@ static int show(struct netctl *c, json_t *list)
 	if (json_array_size(list) || !json_array_size(silent))
 		netctl_show(c, list, columns, N_COLUMNS(columns),
 			    "no local connections are split across nodes");
-	json_array_foreach(silent, i, o) r = print_error(
-		EXIT_FAILED,
-		"check with `netctl nodes` that the node is up; older releases do not support this query",
-		"cannot list the connections on %s: %s", field_text(o, "node"), field_text(o, "error"));
+	json_array_foreach(silent, i, o)
+		r = print_error(EXIT_FAILED, "check with `netctl nodes` that the node is up",
+				"cannot list the connections on %s: %s", field_text(o, "node"),
+				field_text(o, "error"));
 	json_decref(silent);
 	return r;
 }

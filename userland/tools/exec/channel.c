@@ -46,42 +46,14 @@ void buffer_free(struct buffer *b)
 
 /* ---- setup ---- */
 
-static int find_secret(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **session)
-{
-	const struct channel *c = SSL_get_app_data(ssl);
-
-	*session = tls_session(ssl, c->handed.secret);
-	return *session != NULL;
-}
-
-static int use_secret(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t *len,
-		      SSL_SESSION **session)
-{
-	*id = (const unsigned char *)"exec";
-	*len = strlen("exec");
-	return find_secret(ssl, *id, *len, session);
-}
-
 static int begin_tls(struct channel *c)
 {
-	static SSL_CTX *context;
 	const int off = 0;
 
 	/* netd's limit would end the connection while the peer is merely suspended. */
 	setsockopt(c->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &off, sizeof(off));
-	context = context ?: tls_context(TLS_method());
-	c->tls.ssl = context ? SSL_new(context) : NULL;
-	if (!c->tls.ssl || !SSL_set_fd(c->tls.ssl, c->fd))
+	if (tls_begin(&c->tls, c->fd, c->handed.client, "exec", c->handed.secret) < 0)
 		return -ENOMEM;
-	SSL_set_app_data(c->tls.ssl, c);
-	if (c->handed.client) {
-		SSL_set_psk_use_session_callback(c->tls.ssl, use_secret);
-		SSL_set_connect_state(c->tls.ssl);
-	} else {
-		SSL_set_verify(c->tls.ssl, SSL_VERIFY_NONE, NULL);
-		SSL_set_psk_find_session_callback(c->tls.ssl, find_secret);
-		SSL_set_accept_state(c->tls.ssl);
-	}
 	c->handshaking = c->tls.want_write = true;
 	return 0;
 }

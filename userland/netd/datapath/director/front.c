@@ -356,10 +356,6 @@ static void add_problem(json_t *list, json_t *text, const char *remedy)
 					      remedy));
 }
 
-/*
- * Reports nodes that do not take part. A node of an older release answers ARP with the shared MAC, which
- * does not work in director mode.
- */
 static void report_nonparticipants(const struct datapath *dp, const struct vip *v, json_t *list)
 {
 	const struct kddm_object *obj;
@@ -374,7 +370,7 @@ static void report_nonparticipants(const struct datapath *dp, const struct vip *
 			add_problem(list,
 				    json_sprintf("node %s does not take part in director mode for %s",
 						 info->name, text_of(v)),
-				    "check that its interface has a carrier, or upgrade the node");
+				    "check that its interface has a carrier");
 	}
 }
 

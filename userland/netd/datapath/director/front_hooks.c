@@ -5,7 +5,6 @@
  */
 #include "front_hooks.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,6 +14,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/run_parts.h"
 #include "userland/netd/host/mac.h"
+#include "userland/netd/host/spawn.h"
 #include "userland/netd/paths.h"
 
 #define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
@@ -27,7 +27,7 @@ enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
 struct run {
 	struct front_hooks *hooks;
 	enum run_state state;
-	uv_process_t *process; /* in RUN_UNDER_WAY; its `data` points here, or is NULL once abandoned */
+	struct child *process; /* in RUN_UNDER_WAY */
 	struct beat again;     /* retry timer in RUN_FAILED */
 };
 
@@ -35,11 +35,6 @@ struct front_hooks {
 	struct datapath *dp;
 	struct run run[DATAPATH_VIPS];
 };
-
-static void closed(uv_handle_t *process)
-{
-	free(process);
-}
 
 static void run_ended(struct run *r, bool good)
 {
@@ -53,14 +48,12 @@ static void run_ended(struct run *r, bool good)
 	front_schedule_update(r->hooks->dp);
 }
 
-static void exited(uv_process_t *p, int64_t status, int sig)
+static void exited(void *arg, const struct spawn_result *result)
 {
-	if (p->data && (status || sig))
+	if (result->failure)
 		log_err("a hook in " HOOKS_DIR " %s; retrying the hooks in %d s",
-			status == 124 ? "took more than " LIMIT_S " s" : "failed", RETRY_MS / 1000);
-	if (p->data)
-		run_ended(p->data, !status && !sig);
-	uv_close((uv_handle_t *)p, closed);
+			result->status == 124 ? "took more than " LIMIT_S " s" : "failed", RETRY_MS / 1000);
+	run_ended(arg, !result->failure);
 }
 
 static void on_retry(void *arg)
@@ -80,53 +73,24 @@ static void warn_of_skipped(void)
 		log_warn("%s; %s", part.text, part.remedy);
 }
 
-static int spawn(struct run *r, const struct vip *v, uint32_t former)
+static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 {
 	struct datapath *dp = r->hooks->dp;
 	struct ipaddr addr = vips_addr(v);
 	char address[80], device[48], mac[48], node[96], from[96];
 	char *args[] = {"timeout",	   "--kill-after=5", LIMIT_S, "run-parts",
 			"--exit-on-error", HOOKS_DIR,	     NULL};
-	char *env[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
-		       "HOME=/root",
-		       address,
-		       device,
-		       mac,
-		       node,
-		       from,
-		       NULL};
-	uv_stdio_container_t io[] = {{.flags = UV_IGNORE},
-				     {.flags = UV_INHERIT_FD, .data.fd = 2},
-				     {.flags = UV_INHERIT_FD, .data.fd = 2}};
-	uv_process_options_t o = {.file = args[0],
-				  .args = args,
-				  .env = env,
-				  .cwd = "/",
-				  .stdio = io,
-				  .stdio_count = 3,
-				  .exit_cb = exited};
-	uv_process_t *p = calloc(1, sizeof(*p));
+	char *env[] = {SPAWN_BASE_ENV, address, device, mac, node, from, NULL};
 	char text[MAC_TEXT];
-	int err;
 
-	if (!p)
-		return UV_ENOMEM;
 	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
 	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
 	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
 	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
 	warn_of_skipped();
-	err = uv_spawn(dp->netd->loop, p, &o);
-	if (err) {
-		uv_close((uv_handle_t *)p, closed);
-		return err;
-	}
-	uv_unref((uv_handle_t *)p);
-	p->data = r;
-	r->process = p;
 	r->state = RUN_UNDER_WAY;
-	return 0;
+	return spawn(dp->netd->loop, &(struct spawn){args, env, .done = exited, .arg = r}, &r->process);
 }
 
 bool front_hooks_exist(void)
@@ -143,7 +107,7 @@ enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, con
 		return e->step;
 	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !front_hooks_exist()))
 		r->state = RUN_GOOD;
-	if (r->state == RUN_NONE && (err = spawn(r, v, e->former))) {
+	if (r->state == RUN_NONE && (err = start_hooks(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
 		run_ended(r, false);
 	}
@@ -156,12 +120,8 @@ void front_hooks_end(struct front_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
 
-	if (r->process) {
-		r->process->data = NULL;
-		uv_process_kill(r->process, SIGTERM);
-	}
+	spawn_abandon(&r->process);
 	beat_stop(&r->again);
-	r->process = NULL;
 	r->state = RUN_NONE;
 }
 

@@ -63,7 +63,7 @@ int ephemeral_in_use(const struct ephemeral_ports *s, unsigned int block)
 	return __builtin_popcountll(s->tcp.word[block] | s->udp.word[block]);
 }
 
-/* With thousands of sockets, a count during a migration's downtime would delay the migration's next step. */
+/* With thousands of sockets, a count during a migration's freeze would delay the migration's next step. */
 static bool may_count(const struct ephemeral_ports *s)
 {
 	return uv_hrtime() >= s->count_at_ns + (s->dp->deferred ? MIGRATION_PAUSE_NS : 0);

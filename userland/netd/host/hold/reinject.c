@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/checksum.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/sockdiag.h"
 #include "userland/lib/util/cleanup.h"
@@ -50,30 +51,16 @@ static void *push(struct packet *p, size_t len)
 }
 
 /* ---- checksums ---- */
-static uint32_t sum(uint32_t s, const void *data, size_t len)
-{
-	const uint8_t *p = data;
-
-	for (size_t i = 0; i + 1 < len; i += 2)
-		s += (uint32_t)(p[i] << 8 | p[i + 1]);
-	if (len & 1)
-		s += (uint32_t)p[len - 1] << 8;
-	while (s >> 16)
-		s = (s & 0xffff) + (s >> 16);
-	return s;
-}
-
 /* Computes the UDP or TCP checksum. The transport header must be the last one pushed. */
 static uint16_t checksum(const struct packet *p, const struct queued *q, uint8_t proto)
 {
 	size_t addr = q->family == DIP_INET6 ? 16 : 4;
 	uint32_t s = (uint32_t)(proto + p->len + p->data_len);
 
-	s = sum(s, q->raddr, addr);
-	s = sum(s, q->laddr, addr);
-	s = sum(s, p->head + HEADERS - p->len, p->len);
-	s = ~sum(s, p->data, p->data_len) & 0xffff;
-	return htons((uint16_t)s);
+	s = checksum_add(s, q->raddr, addr);
+	s = checksum_add(s, q->laddr, addr);
+	s = checksum_add(s, p->head + HEADERS - p->len, p->len);
+	return checksum_end(s, p->data, p->data_len);
 }
 
 /* ---- headers ---- */
@@ -90,7 +77,7 @@ static void push_ip4(struct packet *p, const struct queued *q, uint8_t proto)
 	ip->protocol = proto;
 	memcpy(&ip->saddr, q->raddr, 4);
 	memcpy(&ip->daddr, q->laddr, 4);
-	ip->check = htons((uint16_t)~sum(0, ip, sizeof(*ip)));
+	ip->check = checksum_end(0, ip, sizeof(*ip));
 }
 
 static void push_ip6(struct packet *p, const struct queued *q, uint8_t proto)

@@ -19,6 +19,7 @@
 #include "file_store_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/write_all.h"
 
 #define CHUNK	 (256 * 1024)
 #define DIR_MODE 0711
@@ -212,19 +213,6 @@ bool file_store_has(const char *dir, const char *digest, const char *path)
 }
 
 /* ---- adding files ---- */
-
-static int write_all(int to, const char *data, size_t size)
-{
-	while (size) {
-		ssize_t n = write(to, data, size);
-
-		if (n < 0 && errno != EINTR)
-			return -errno;
-		data += n > 0 ? n : 0;
-		size -= n > 0 ? (size_t)n : 0;
-	}
-	return 0;
-}
 
 /* Copies `size` bytes. If `to` is -1, the data is discarded. */
 static int copy_data(int from, int to, uint64_t size, struct digest_sum *sum)

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Notes about CPU affinity and memory policies that the target cannot fulfil. See move_placement.h. */
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/moves/check/move_placement.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "userland/lib/util/json_fields.h"
 
 static json_t *read_list(const char *path)
 {
@@ -64,33 +65,13 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 	}
 }
 
-static void check_old_target(json_t *refusals, json_t *notes, const char *protection)
-{
-	if (protection)
-		add_entry(
-			refusals,
-			json_sprintf(
-				"the target node runs an earlier release, which would lose the program's %s",
-				protection),
-			"upgrade that node first");
-	else
-		add_entry(notes,
-			  json_string("the target node runs an earlier release, which loses attributes such "
-				      "as CPU affinity"),
-			  "upgrade that node first if the program depends on them");
-}
-
-void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online)
+void move_placement_check(json_t *notes, json_t *used, json_t *online)
 {
 	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
 		add_entry(notes,
 			  json_string("the target node runs an earlier release, on which SO_PEERCRED of the "
 				      "program's UNIX sockets reports user root"),
 			  "upgrade that node first if the program checks the credentials of its peers");
-	if (!online) {
-		check_old_target(refusals, notes, field_string(used, "protection"));
-		return;
-	}
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");
 	note_missing(notes, json_object_get(used, "nodes"), json_object_get(online, "nodes"), "NUMA node");
 }

@@ -10,10 +10,7 @@
  * says that the node restores the peer credentials of UNIX sockets.
  */
 json_t *move_placement_online(void);
-/*
- * Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. `online`
- * is NULL if the target runs a release that restores no task state, which causes a note or a refusal.
- */
-void move_placement_check(json_t *refusals, json_t *notes, json_t *used, json_t *online);
+/* Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. */
+void move_placement_check(json_t *notes, json_t *used, json_t *online);
 
 #endif

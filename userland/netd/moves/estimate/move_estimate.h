@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Applies the model in downtime.h to one migration: the estimate in its result, and --max-pause. */
+/* Applies the model in freeze_time.h to one migration: the estimate in its result, and --max-pause. */
 #ifndef SSI_MOVE_ESTIMATE_H
 #define SSI_MOVE_ESTIMATE_H
 
 #include <jansson.h>
 
-#include "downtime.h"
+#include "freeze_time.h"
 
 struct move_source;
 struct netd;
 
 struct move_estimate {
-	struct downtime_nodes nodes;
-	struct downtime downtime; /* zero if the supervisor is too old to report the application's size */
+	struct freeze_time_nodes nodes;
+	struct freeze_time freeze; /* zero if the supervisor is too old to report the application's size */
 };
 
 /* Returns this node's speed, for the target's reply to the checks. */
@@ -20,13 +20,13 @@ json_t *move_estimate_speed(struct netd *n);
 /* Takes the target's speed from that reply. An older target is assumed to be as fast as this node. */
 void move_estimate_begin(struct move_source *s, json_t *speed);
 /*
- * Estimates the downtime from what is known so far. Returns a blocker if that exceeds the migration's limit,
+ * Estimates the freeze from what is known so far. Returns a blocker if that exceeds the migration's limit,
  * otherwise NULL.
  */
 json_t *move_estimate_check(struct move_source *s);
 /* Adds the fields estimated_ms, estimated_parts and dominant to a result. */
 void move_estimate_show(const struct move_source *s, json_t *result);
-/* Improves later estimates with the downtime of a completed migration. */
+/* Improves later estimates with the freeze of a completed migration. */
 void move_estimate_learn(const struct move_source *s, double measured_ms);
 
 #endif

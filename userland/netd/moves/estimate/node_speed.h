@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Measures how fast this node is, so that even its first migration has a usable estimate of the downtime. */
+/* Measures how fast this node is, so that even its first migration has a usable estimate of the freeze. */
 #ifndef SSI_NODE_SPEED_H
 #define SSI_NODE_SPEED_H
 
 #include <stdint.h>
 
 /*
- * Returns the CPU time of a fixed sample of kernel work, relative to the reference machine of downtime.c.
+ * Returns the CPU time of a fixed sample of kernel work, relative to the reference machine of freeze_time.c.
  * The first call measures it, which takes a few milliseconds.
  */
 double node_slowness(void);

@@ -13,25 +13,11 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/write_all.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/host/store/file_store.h"
 
 #define ANSWER_MS 60000 /* allows the receiver to write the last data to disk */
-
-static int write_all(int fd, const void *data, size_t len)
-{
-	for (const char *at = data; len;) {
-		ssize_t n = send(fd, at, len, MSG_NOSIGNAL);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return n < 0 ? -errno : -EPIPE;
-		at += n;
-		len -= (size_t)n;
-	}
-	return 0;
-}
 
 static int read_all(int fd, void *data, size_t len)
 {
@@ -63,7 +49,7 @@ static int send_file(int to, const struct program_file *f)
 	if (fd < 0)
 		return fd;
 	memcpy(h.digest, f->digest, sizeof(h.digest));
-	err = write_all(to, &h, sizeof(h)) ?: write_all(to, f->path, h.path_len);
+	err = send_all(to, &h, sizeof(h), 0) ?: send_all(to, f->path, h.path_len, 0);
 	err = err ?: copy_range(to, fd, 0, (off_t)f->size);
 	return err == -EIO && fstat(fd, &st) == 0 && (uint64_t)st.st_size < f->size ? -ESTALE : err;
 }
@@ -89,7 +75,7 @@ static int send_files(int fd, const struct program_files *files, const uint32_t 
 				 err == -ESTALE ? "the file changed during the transfer; try again"
 						: strerror(-err));
 	}
-	return err ?: write_all(fd, &end, sizeof(end));
+	return err ?: send_all(fd, &end, sizeof(end), 0);
 }
 
 /* Read the receiver's reply. It also gives the reason for a broken stream. */
@@ -170,7 +156,7 @@ int program_stream_receive(int fd, const char *store)
 	if (err)
 		snprintf(answer.text, sizeof(answer.text), "cannot store %.400s in %s: %s", path, store,
 			 strerror(-err));
-	write_all(fd, &answer, sizeof(answer));
+	send_all(fd, &answer, sizeof(answer), 0);
 	if (err)
 		drain_stream(fd);
 	return err;

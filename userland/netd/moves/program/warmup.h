@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * CRIU probes the kernel's features on its first run after boot and caches the result in /run. netd
- * triggers this at startup so that it does not add to the downtime of the first migration.
+ * triggers this at startup so that it does not add to the freeze of the first migration.
  */
 #ifndef SSI_WARMUP_H
 #define SSI_WARMUP_H

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Access to the sockets of other processes, and TCP repair mode. */
-#ifndef SSI_CKPT_FASTPATH_REPAIR_H
-#define SSI_CKPT_FASTPATH_REPAIR_H
+/* Access to the sockets of other processes. */
+#ifndef SSI_CKPT_FASTPATH_LENDER_H
+#define SSI_CKPT_FASTPATH_LENDER_H
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/pidfd.h>
 #include <sys/socket.h>
 
-#include "bpf/migrate/tcp_export.h"
 #include "userland/lib/util/cleanup.h"
 
 /* Keeps the pidfd of the process whose fds were duplicated last. Initialise it with LENDER. */
@@ -25,7 +22,7 @@ static inline void lender_close(struct lender *l)
 
 #define LENDER(name) _cleanup_(lender_close) struct lender name = {.pidfd = -1}
 
-/* Duplicates an fd of a process. Like the functions below, it returns -errno on failure. */
+/* Duplicates an fd of a process. Like the function below, it returns -errno on failure. */
 static inline int lender_get(struct lender *l, pid_t pid, int fd)
 {
 	if (l->pid != pid || l->pidfd < 0) {
@@ -39,23 +36,6 @@ static inline int lender_get(struct lender *l, pid_t pid, int fd)
 static inline int set_int_option(int fd, int level, int name, unsigned int value)
 {
 	return setsockopt(fd, level, name, &value, sizeof(value)) < 0 ? -errno : 0;
-}
-
-static inline int repair_begin(int fd)
-{
-	return set_int_option(fd, SOL_TCP, TCP_REPAIR, TCP_REPAIR_ON);
-}
-
-/*
- * Sends no window probe, because the peer's held segments report its window. Leaving repair mode clears
- * SO_REUSEADDR.
- */
-static inline int repair_end(int fd, const struct tcp_export_state *s)
-{
-	int err = set_int_option(fd, SOL_TCP, TCP_REPAIR, (unsigned int)TCP_REPAIR_OFF_NO_WP);
-
-	return err || !(s->flags & TCP_EXPORT_REUSEADDR) ? err
-							 : set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 #endif

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
-/* See downtime.h. */
-#include "downtime.h"
+/* See freeze_time.h. */
+#include "freeze_time.h"
 
 /* Milliseconds per unit on the reference machine. `make bench SUITE=migrate` shows how well they fit. */
 #define BASE_MS		   10.0
@@ -34,28 +34,29 @@ static double max(double a, double b)
 	return a > b ? a : b;
 }
 
-struct downtime downtime_estimate(const struct downtime_work *w, const struct downtime_nodes *nodes,
-				  const struct downtime_history *history)
+struct freeze_time freeze_time_estimate(const struct freeze_time_work *w,
+					const struct freeze_time_nodes *nodes,
+					const struct freeze_time_history *history)
 {
-	const double cpu_ms[DOWNTIME_PARTS] = {
-		[DOWNTIME_BASE] = BASE_MS,
-		[DOWNTIME_PROCESSES] = (double)w->processes * PROCESS_MS + (double)w->threads * THREAD_MS +
-				       (double)w->mappings * MAPPING_MS,
-		[DOWNTIME_MEMORY] =
+	const double cpu_ms[FREEZE_TIME_PARTS] = {
+		[FREEZE_TIME_BASE] = BASE_MS,
+		[FREEZE_TIME_PROCESSES] = (double)w->processes * PROCESS_MS + (double)w->threads * THREAD_MS +
+					  (double)w->mappings * MAPPING_MS,
+		[FREEZE_TIME_MEMORY] =
 			(double)w->memory / MB * MEMORY_MB_MS + (double)w->copied_memory / MB * COPIED_MB_MS,
-		[DOWNTIME_CONNECTIONS] =
+		[FREEZE_TIME_CONNECTIONS] =
 			(double)w->connections * (w->fast_path ? FAST_CONNECTION_MS : CONNECTION_MS),
-		[DOWNTIME_FILES] = (double)w->descriptors * DESCRIPTOR_MS +
-				   (double)w->data_files * DATA_FILE_MS +
-				   (double)w->data_bytes / MB * DATA_MB_MS,
+		[FREEZE_TIME_FILES] = (double)w->descriptors * DESCRIPTOR_MS +
+				      (double)w->data_files * DATA_FILE_MS +
+				      (double)w->data_bytes / MB * DATA_MB_MS,
 	};
 	double wire_ms = nodes->link_mbit ? (double)w->memory * 8 / (nodes->link_mbit * 1e3) : 0;
-	struct downtime d = {0};
+	struct freeze_time d = {0};
 
-	for (int p = 0; p < DOWNTIME_PARTS; p++) {
+	for (int p = 0; p < FREEZE_TIME_PARTS; p++) {
 		double ms = cpu_ms[p] * nodes->slowness;
 
-		if (p == DOWNTIME_MEMORY)
+		if (p == FREEZE_TIME_MEMORY)
 			ms = max(ms, wire_ms);
 		d.part_ms[p] = ms * (1 + history->excess[p]);
 		d.ms += d.part_ms[p];
@@ -68,15 +69,16 @@ static double clamp(double ratio, double limit)
 	return ratio > limit ? limit : max(ratio, 1 / limit);
 }
 
-void downtime_learn(struct downtime_history *history, const struct downtime *estimate, double measured_ms)
+void freeze_time_learn(struct freeze_time_history *history, const struct freeze_time *estimate,
+		       double measured_ms)
 {
-	double largest = estimate->part_ms[downtime_dominant(estimate)], error;
+	double largest = estimate->part_ms[freeze_time_dominant(estimate)], error;
 	bool early = history->migrations < EARLY;
 
 	if (!(largest > 0 && measured_ms > 0))
 		return;
 	error = clamp(measured_ms / estimate->ms, early ? EARLY_ERROR_MAX : ERROR_MAX);
-	for (int p = 0; p < DOWNTIME_PARTS; p++) {
+	for (int p = 0; p < FREEZE_TIME_PARTS; p++) {
 		double change = early ? error : 1 + GAIN * (error - 1) * estimate->part_ms[p] / largest;
 
 		history->excess[p] = (1 + history->excess[p]) * change - 1;
@@ -84,20 +86,20 @@ void downtime_learn(struct downtime_history *history, const struct downtime *est
 	history->migrations += early;
 }
 
-enum downtime_part downtime_dominant(const struct downtime *estimate)
+enum freeze_time_part freeze_time_dominant(const struct freeze_time *estimate)
 {
-	enum downtime_part largest = DOWNTIME_BASE;
+	enum freeze_time_part largest = FREEZE_TIME_BASE;
 
-	for (enum downtime_part p = DOWNTIME_BASE; p < DOWNTIME_PARTS; p++)
+	for (enum freeze_time_part p = FREEZE_TIME_BASE; p < FREEZE_TIME_PARTS; p++)
 		if (estimate->part_ms[p] > estimate->part_ms[largest])
 			largest = p;
 	return largest;
 }
 
-const char *downtime_part_name(enum downtime_part part)
+const char *freeze_time_part_name(enum freeze_time_part part)
 {
-	static const char *const names[DOWNTIME_PARTS] = {"base", "processes", "memory", "connections",
-							  "files"};
+	static const char *const names[FREEZE_TIME_PARTS] = {"base", "processes", "memory", "connections",
+							     "files"};
 
 	return names[part];
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that after a long downtime, request/reply and streaming clients resume immediately instead of at
+# Verifies that after a long freeze, request/reply and streaming clients resume immediately instead of at
 # their next retransmission timeout, which is many seconds away by then. No data may be lost.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
@@ -69,7 +69,7 @@ done
 connected() { [ "$(on n1 ss -Htn state established sport = :7000 | wc -l)" = 2 ]; }
 wait_for "both are served" 10 connected
 
-step "the downtime outlasts six retransmission timeouts"
+step "the freeze outlasts six retransmission timeouts"
 on n1 netctl migrate server n2 -j >"$TMP/json" 2>"$TMP/err" &
 move=$!
 image_complete() { same_value n1 moves '.[0].step' image-complete; }
@@ -83,5 +83,5 @@ for what in asks writes; do
 done
 held=$(jq '.[0].stall_ms' "$TMP/json")
 echo "held for $held ms; the longest request took: $(cat "$TMP/asks") ms"
-[ "$held" -ge 16000 ] || fail "the downtime was too short: $(cat "$TMP/json")"
+[ "$held" -ge 16000 ] || fail "the freeze was too short: $(cat "$TMP/json")"
 [ $(($(cat "$TMP/asks") - held)) -lt 2000 ] || fail "the client resumed only at its next retransmission"

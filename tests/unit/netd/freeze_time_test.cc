@@ -1,41 +1,41 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Tests the model of the downtime: its parts, the speed of the nodes, and learning from measurements. */
+/* Tests the model of the freeze: its parts, the speed of the nodes, and learning from measurements. */
 #include <gtest/gtest.h>
 
 extern "C" {
-#include "userland/netd/moves/estimate/downtime.h"
+#include "userland/netd/moves/estimate/freeze_time.h"
 }
 
 namespace {
 
 const uint64_t MB = 1000000;
 
-struct Downtime : testing::Test {
-	downtime_work work = {};
-	downtime_nodes nodes = {1, 0};
-	downtime_history history = {};
+struct Freeze : testing::Test {
+	freeze_time_work work = {};
+	freeze_time_nodes nodes = {1, 0};
+	freeze_time_history history = {};
 
-	Downtime()
+	Freeze()
 	{
 		work.processes = work.threads = 1;
 		work.mappings = 25;
 		work.memory = MB / 5;
 	}
-	downtime estimate()
+	freeze estimate()
 	{
-		return downtime_estimate(&work, &nodes, &history);
+		return freeze_time_estimate(&work, &nodes, &history);
 	}
 	std::string dominant()
 	{
-		downtime d = estimate();
+		freeze d = estimate();
 
-		return downtime_part_name(downtime_dominant(&d));
+		return freeze_time_part_name(freeze_time_dominant(&d));
 	}
 	void measure(double ms)
 	{
-		downtime d = estimate();
+		freeze d = estimate();
 
-		downtime_learn(&history, &d, ms);
+		freeze_time_learn(&history, &d, ms);
 	}
 	void settle()
 	{
@@ -44,7 +44,7 @@ struct Downtime : testing::Test {
 	}
 };
 
-TEST_F(Downtime, NamesTheLargestPart)
+TEST_F(Freeze, NamesTheLargestPart)
 {
 	EXPECT_EQ(dominant(), "base");
 	work.threads = 100;
@@ -57,10 +57,10 @@ TEST_F(Downtime, NamesTheLargestPart)
 	EXPECT_EQ(dominant(), "files");
 }
 
-TEST_F(Downtime, PartsAddUp)
+TEST_F(Freeze, PartsAddUp)
 {
 	work.connections = work.descriptors = 100;
-	downtime d = estimate();
+	freeze d = estimate();
 	double sum = 0;
 
 	for (double ms : d.part_ms)
@@ -68,19 +68,19 @@ TEST_F(Downtime, PartsAddUp)
 	EXPECT_DOUBLE_EQ(sum, d.ms);
 }
 
-TEST_F(Downtime, FastPathAndPreCopyShortenIt)
+TEST_F(Freeze, FastPathAndPreCopyShortenIt)
 {
 	work.connections = 10000;
 	work.memory = 500 * MB;
-	downtime before = estimate();
+	freeze before = estimate();
 
 	work.fast_path = true;
 	std::swap(work.memory, work.copied_memory);
-	EXPECT_LT(estimate().part_ms[DOWNTIME_CONNECTIONS], before.part_ms[DOWNTIME_CONNECTIONS] / 4);
-	EXPECT_LT(estimate().part_ms[DOWNTIME_MEMORY], before.part_ms[DOWNTIME_MEMORY] / 4);
+	EXPECT_LT(estimate().part_ms[FREEZE_TIME_CONNECTIONS], before.part_ms[FREEZE_TIME_CONNECTIONS] / 4);
+	EXPECT_LT(estimate().part_ms[FREEZE_TIME_MEMORY], before.part_ms[FREEZE_TIME_MEMORY] / 4);
 }
 
-TEST_F(Downtime, ScalesWithTheMachine)
+TEST_F(Freeze, ScalesWithTheMachine)
 {
 	double fast = estimate().ms;
 
@@ -88,7 +88,7 @@ TEST_F(Downtime, ScalesWithTheMachine)
 	EXPECT_DOUBLE_EQ(estimate().ms, 20 * fast);
 }
 
-TEST_F(Downtime, OnlyASlowLinkLimitsMemory)
+TEST_F(Freeze, OnlyASlowLinkLimitsMemory)
 {
 	work.memory = 100 * MB;
 	double unknown = estimate().ms;
@@ -96,10 +96,10 @@ TEST_F(Downtime, OnlyASlowLinkLimitsMemory)
 	nodes.link_mbit = 100000;
 	EXPECT_DOUBLE_EQ(estimate().ms, unknown);
 	nodes.link_mbit = 100;
-	EXPECT_DOUBLE_EQ(estimate().part_ms[DOWNTIME_MEMORY], 8000);
+	EXPECT_DOUBLE_EQ(estimate().part_ms[FREEZE_TIME_MEMORY], 8000);
 }
 
-TEST_F(Downtime, ConvergesOnTheMeasurement)
+TEST_F(Freeze, ConvergesOnTheMeasurement)
 {
 	for (double factor : {10.0, 0.1}) {
 		history = {};
@@ -111,9 +111,9 @@ TEST_F(Downtime, ConvergesOnTheMeasurement)
 	}
 }
 
-TEST_F(Downtime, FirstMigrationScalesAllParts)
+TEST_F(Freeze, FirstMigrationScalesAllParts)
 {
-	downtime_work small = work;
+	freeze_time_work small = work;
 
 	work.memory = 100 * MB;
 	double large_ms = estimate().ms;
@@ -124,7 +124,7 @@ TEST_F(Downtime, FirstMigrationScalesAllParts)
 	EXPECT_NEAR(estimate().ms / large_ms, 4, 0.01);
 }
 
-TEST_F(Downtime, OneStalledMigrationDoesNotSpoilIt)
+TEST_F(Freeze, OneStalledMigrationDoesNotSpoilIt)
 {
 	settle();
 	double before = estimate().ms;
@@ -133,10 +133,10 @@ TEST_F(Downtime, OneStalledMigrationDoesNotSpoilIt)
 	EXPECT_LT(estimate().ms, 2 * before);
 }
 
-TEST_F(Downtime, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
+TEST_F(Freeze, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 {
 	settle();
-	downtime_work small = work;
+	freeze_time_work small = work;
 	double before = estimate().ms;
 
 	work.memory = 1000 * MB;
@@ -149,12 +149,12 @@ TEST_F(Downtime, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 	EXPECT_LT(estimate().ms, 1.5 * before);
 }
 
-TEST_F(Downtime, LearnsNothingWithoutAnEstimate)
+TEST_F(Freeze, LearnsNothingWithoutAnEstimate)
 {
-	downtime none = {};
+	freeze none = {};
 	double before = estimate().ms;
 
-	downtime_learn(&history, &none, 100);
+	freeze_time_learn(&history, &none, 100);
 	measure(0);
 	EXPECT_DOUBLE_EQ(estimate().ms, before);
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that downtime is bounded. At each step of a migration or checkpoint, a component hangs on either
+# Verifies that the freeze is bounded. At each step of a migration or checkpoint, a component hangs on either
 # node. Within pause_ms one copy must run again and its clients must continue. Meanwhile `netctl status`
 # must show which application is frozen and what it waits for.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -23,16 +23,15 @@ struct session {
 	pid_t pid;	  /* 0 if no command is running */
 	int in, out, err; /* agent's ends of the stdio pipes, -1 if closed */
 	bool ended, end_of_input;
+	bool owes_ack; /* the last input frame has not been acknowledged */
 	int status;
 	size_t pending_start, pending_end; /* input not yet written to the command */
-	uint8_t pending[2 * FRAME_PAYLOAD];
+	uint8_t pending[FRAME_PAYLOAD];
 };
 
 static int port = -1;
 static struct frame_out to_host;
 static struct frame_in from_host;
-static uint8_t chunk[4096]; /* data read from the port but not yet parsed */
-static size_t chunk_start, chunk_end;
 static struct session session = {.in = -1, .out = -1, .err = -1};
 
 static void on_signal(int sig)
@@ -58,7 +57,7 @@ static void session_end(void)
 	close_fd(&session.out);
 	close_fd(&session.err);
 	session.pid = 0;
-	session.live = session.ended = session.end_of_input = false;
+	session.live = session.ended = session.end_of_input = session.owes_ack = false;
 	session.pending_start = session.pending_end = 0;
 }
 
@@ -139,46 +138,24 @@ static void handle_frame(void)
 	} else if (type == 'E') {
 		session.end_of_input = true;
 	} else if (type == 'I' && session.in >= 0) {
-		memmove(session.pending, session.pending + session.pending_start,
-			session.pending_end - session.pending_start);
-		session.pending_end -= session.pending_start;
+		memcpy(session.pending, payload, len);
 		session.pending_start = 0;
-		memcpy(session.pending + session.pending_end, payload, len);
-		session.pending_end += len;
+		session.pending_end = len;
+		session.owes_ack = true;
 	}
 }
 
-/* Returns true if the buffers have space to handle one more frame. */
-static bool wants_frames(void)
+static void read_port(void)
 {
-	return session.pending_end - session.pending_start <= FRAME_PAYLOAD &&
-	       frame_room(&to_host) >= frame_worst(0);
-}
+	uint8_t bytes[4096];
+	ssize_t n;
 
-/*
- * Reads from the port until no data is left or the buffers are full. Unparsed data stays in @chunk. Returns
- * false if the host has disconnected.
- */
-static bool read_port(void)
-{
-	for (;;) {
-		while (chunk_start < chunk_end) {
-			if (!wants_frames())
-				return true;
-			if (frame_get(&from_host, chunk[chunk_start++])) {
+	while ((n = read(port, bytes, sizeof(bytes))) > 0)
+		for (ssize_t i = 0; i < n; i++)
+			if (frame_get(&from_host, bytes[i])) {
 				handle_frame();
 				frame_done(&from_host);
 			}
-		}
-		ssize_t n = read(port, chunk, sizeof(chunk));
-
-		if (n == 0)
-			return false;
-		if (n < 0)
-			return errno == EAGAIN || errno == EINTR;
-		chunk_start = 0;
-		chunk_end = (size_t)n;
-	}
 }
 
 static void feed_command(void)
@@ -196,6 +173,10 @@ static void feed_command(void)
 		session.pending_start += (size_t)n;
 	}
 	session.pending_start = session.pending_end = 0;
+	if (session.owes_ack && frame_room(&to_host) >= frame_worst(0)) {
+		frame_put(&to_host, 'a', session.id, NULL, 0);
+		session.owes_ack = false;
+	}
 	if (session.end_of_input)
 		close_fd(&session.in);
 }
@@ -245,29 +226,20 @@ static void report_end(void)
 static void serve_once(void)
 {
 	struct pollfd fds[4];
-	struct timespec at_once = {0};
 	sigset_t open;
 
 	sigemptyset(&open);
-	fds[0] = (struct pollfd){.fd = port,
-				 .events = (wants_frames() ? POLLIN : 0) | (to_host.end ? POLLOUT : 0)};
-	fds[1] = (struct pollfd){.fd = session.pending_end || session.end_of_input ? session.in : -1,
+	fds[0] = (struct pollfd){.fd = port, .events = POLLIN | (to_host.end ? POLLOUT : 0)};
+	fds[1] = (struct pollfd){.fd = session.owes_ack || session.end_of_input ? session.in : -1,
 				 .events = POLLOUT};
 	fds[2] = (struct pollfd){.fd = session.out, .events = POLLIN};
 	fds[3] = (struct pollfd){.fd = session.err, .events = POLLIN};
 	if (frame_room(&to_host) < frame_worst(FRAME_PAYLOAD) + frame_worst(2))
 		fds[2].fd = fds[3].fd = -1;
 	/* SIGCHLD, or SIGIO when the host connects or disconnects, interrupts the wait. */
-	ppoll(fds, 4, chunk_start < chunk_end && wants_frames() ? &at_once : NULL, &open);
+	ppoll(fds, 4, NULL, &open);
 
-	if (fds[0].revents & POLLHUP || !read_port()) {
-		session_end();
-		from_host.open = false;
-		from_host.len = 0;
-		chunk_start = chunk_end = 0;
-		to_host.start = to_host.end = 0;
-		return;
-	}
+	read_port();
 	if (session.pid) {
 		feed_command();
 		take_output(&session.out, 'o');
@@ -284,13 +256,28 @@ static bool host_is_there(void)
 	return poll(&p, 1, 0) >= 0 && !(p.revents & POLLHUP);
 }
 
+/*
+ * Waits until the host connects. The kernel learns of connections through a control queue that is not ordered
+ * with the data, so the hangup of the previous caller can appear after the next caller's first frames. The
+ * event for that caller's connection is then already queued. Only a hangup that lasts ends the session.
+ */
+static void await_host(void)
+{
+	const struct timespec second = {.tv_sec = 1};
+	sigset_t open;
+
+	sigemptyset(&open);
+	if (ppoll(NULL, 0, &second, &open) < 0 || host_is_there())
+		return;
+	session_end();
+	to_host.start = to_host.end = 0;
+}
+
 static void serve(const char *device)
 {
 	struct sigaction wake = {.sa_handler = on_signal};
-	struct timespec second = {.tv_sec = 1};
-	sigset_t blocked, open_mask;
+	sigset_t blocked;
 
-	sigemptyset(&open_mask);
 	sigemptyset(&blocked);
 	sigaddset(&blocked, SIGIO);
 	sigaddset(&blocked, SIGCHLD);
@@ -308,7 +295,7 @@ static void serve(const char *device)
 		if (host_is_there())
 			serve_once();
 		else
-			ppoll(NULL, 0, &second, &open_mask);
+			await_host();
 	}
 }
 

@@ -7,7 +7,10 @@
  * mid-frame. The host picks a random session number. Frames of other sessions are stale and are dropped.
  *
  * host -> guest: 'H' hello, 'X' run (NUL-terminated arguments), 'I' stdin, 'E' end of stdin
- * guest -> host: 'R' ready, 'o' stdout, 'e' stderr, 'x' exit (1 byte status, 1 byte signal)
+ * guest -> host: 'R' ready, 'o' stdout, 'e' stderr, 'a' stdin consumed, 'x' exit (1 byte status, 1 byte signal)
+ *
+ * The host sends the next 'I' frame only after an 'a' frame. The agent therefore never has to stop reading,
+ * and a hello frame always reaches it.
  *
  * Both programs are single-threaded, so there is no locking.
  */

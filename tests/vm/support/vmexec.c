@@ -31,6 +31,7 @@ static struct frame_out to_guest;
 static struct frame_in from_guest;
 static uint32_t session;
 static int channel = -1;
+static bool input_consumed = true;
 
 static long long now_ms(void)
 {
@@ -124,6 +125,9 @@ static bool handle_frame(void)
 	case 'e':
 		write_all(STDERR_FILENO, payload, len);
 		break;
+	case 'a':
+		input_consumed = true;
+		break;
 	case 'x':
 		exit(payload[1] ? 128 + payload[1] : payload[0]);
 	}
@@ -198,7 +202,7 @@ static void relay(void)
 	bool input = true;
 
 	for (;;) {
-		bool room = frame_room(&to_guest) >= frame_worst(FRAME_PAYLOAD);
+		bool room = input_consumed && frame_room(&to_guest) >= frame_worst(FRAME_PAYLOAD);
 		struct pollfd fds[2] = {
 			{.fd = channel, .events = POLLIN | (to_guest.end ? POLLOUT : 0)},
 			{.fd = input && room ? STDIN_FILENO : -1, .events = POLLIN},
@@ -211,6 +215,7 @@ static void relay(void)
 
 			if (n > 0) {
 				frame_put(&to_guest, 'I', session, bytes, (size_t)n);
+				input_consumed = false;
 			} else if (n == 0 || (errno != EINTR && errno != EAGAIN)) {
 				frame_put(&to_guest, 'E', session, NULL, 0);
 				input = false;

@@ -28,6 +28,8 @@ case $0 in *tests/net/*/*) TEST_NAME=$(basename "$(dirname "$0")")-$TEST_NAME ;;
 TEST_TOP=${TEST_TOP:-$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)}
 TEST_O=${O:-build}
 case $TEST_O in /*) ;; *) TEST_O=$TEST_TOP/$TEST_O ;; esac
+VMDIR=${VMDIR:-$TEST_O/vm}
+case $VMDIR in /*) ;; *) VMDIR=$TEST_TOP/$VMDIR ;; esac
 PATH=$TEST_O/bin:$PATH
 _at_exit=()
 _said='' _running=''

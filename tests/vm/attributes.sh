@@ -5,6 +5,6 @@
 # Runs tests/net/state/attributes.sh on Debian's kernel and CRIU. The guests also have protection keys.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/lib.sh"
-NETDIR=$TEST_O/vm
+NETDIR=$VMDIR
 rm -rf "$NETDIR"/share/{*.ask,*.said,saved}
 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/state/attributes.sh"

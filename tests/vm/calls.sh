@@ -7,7 +7,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/support/calls.sh"
 tmpdir
 cluster_up
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/bin/socket-calls" "$share/"
 at_exit "rm -f '$share/socket-calls'"
 cluster_vip

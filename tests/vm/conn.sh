@@ -7,7 +7,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cluster_up 1
 cp "$TEST_O/tests/conn_test" "$share/"
 at_exit "rm -f '$share/conn_test'"

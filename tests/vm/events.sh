@@ -5,5 +5,5 @@
 # Runs tests/net/state/events.sh with pre-copy iterations, which stop and resume the application before the dump.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BALLAST_MB=24
-rm -rf "$TEST_O"/vm/share/{events.py,log,running,saved}
+rm -rf "$VMDIR"/share/{events.py,log,running,saved}
 . "${TEST_TOP:?}/tests/net/state/events.sh"

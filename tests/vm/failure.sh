@@ -11,7 +11,7 @@ cluster_vip
 tmpdir
 
 NODES="n1 n2 n3"
-share=${VMDIR:-$TEST_O/vm}/share
+share=$VMDIR/share
 cp "$TEST_O/bin/count-client" "$share/"
 at_exit "rm -f '$share/count-client' '$share/acknowledged'"
 up_is() { wait_get "$1" nodes '[.[] | select(.state == "up")] | length' "$2" "${3:-90}"; }

@@ -5,7 +5,7 @@
 # Runs the test of the fast path for TCP connections with ssi_core, which exports and imports them.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-NETDIR=$TEST_O/vm
+NETDIR=$VMDIR
 cluster_up 2
 for node in n1 n2; do
 	at_exit "on $node sh -c 'rm -f /etc/netssi/netd.conf; sync'"

@@ -1,12 +1,36 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # guests: left as they came
-# Tests the VM infrastructure that the other tests rely on: command execution, networking, /share and
-# persistent state.
+# Tests the VM infrastructure that the other tests rely on: resumed guests, command execution, networking,
+# /share and persistent state.
 . "${TEST_TOP:?}/tests/lib.sh"
 cluster=$TEST_TOP/tests/vm/cluster
 
 on() { "$cluster" exec "$1" -- "${@:2}" </dev/null; }
+
+step "guests that resume from one saved state have their own identities and the host's time"
+for file in /proc/sys/kernel/random/{boot_id,uuid} /proc/sys/kernel/hostname /etc/machine-id /sys/class/net/eth0/address; do
+	assert_eq "$(for node in n1 n2 n3 client; do on $node cat $file; done | sort -u | wc -l)" 4 "distinct values of $file"
+done
+for node in n1 n2 n3; do
+	assert_eq "$(on $node systemctl is-active netd)" active
+	before=$EPOCHSECONDS now=$(on $node date +%s)
+	# The clock lags by the time that the command which has set it took to start.
+	assert test "$now" -ge $((before - 10)) -a "$now" -le $((EPOCHSECONDS + 1))
+done
+
+step "a cache entry is replaced when a file changes, even if the file keeps its size and modification time"
+tmpdir
+image() { O=$TMP bash -ec '. "$0/tests/vm/support/cache.sh"; image_of "$O/files"' "$TEST_TOP"; }
+mkdir "$TMP/files"
+echo one >"$TMP/files/file"
+first=$(image)
+assert_eq "$(image)" "$first"
+echo two >"$TMP/file"
+touch -r "$TMP/files/file" "$TMP/file"
+cp -p "$TMP/file" "$TMP/files/file"
+assert grep -qa two "$(image)"
+assert test ! -e "$first"
 
 step "exec passes stdin, stdout, stderr and the exit status"
 out=$(on n1 sh -c 'echo out; echo err >&2; exit 7' 2>"/tmp/err.$$") && rc=0 || rc=$?
@@ -24,6 +48,11 @@ wait_for "the command runs" 5 running
 kill -KILL $!
 gone() { ! on n1 pgrep -f ^forgotten >/dev/null; }
 wait_for "the command is gone" 5 gone
+
+step "a command is not affected by the hangup of the previous caller"
+for ((i = 0; i < 300; i++)); do
+	assert timeout 100 vmexec run "$VMDIR/client" 30 true </dev/null
+done
 
 step "concurrent commands"
 for i in 1 2 3 4 5 6 7 8 9 10 11 12; do

@@ -13,7 +13,7 @@ last=n${NODES:-3}
 
 step "standalone tests of the hold queue"
 on client modprobe ssi_core
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/tests/hold_test" "$TEST_O/bin/count-client" "$share/"
 at_exit "rm -f '$share/hold_test' '$share/count-client'"
 on client /share/hold_test

@@ -7,7 +7,7 @@
 # migration, the next checkpoint must be a full one.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/bin/moved-memory" "$share/"
 at_exit "rm -f '$share/moved-memory'"
 cluster_up 2

@@ -7,7 +7,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
 cluster_up
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/bin/listen-try" "$share/"
 at_exit "rm -f '$share/listen-try'"
 at_exit 'tail -n 40 "$TMP"/*'

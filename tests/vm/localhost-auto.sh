@@ -5,5 +5,5 @@
 # Verifies the default setting `streams auto` on Debian's kernel, with the modules and the BPF LSM.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-export NETDIR=$TEST_O/vm
+export NETDIR=$VMDIR
 FULL='' CLUSTER=$CLUSTER "$TEST_TOP/tests/net/streams/auto.sh"

@@ -9,7 +9,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
 cluster_up 2
-share=$TEST_O/vm/share
+share=$VMDIR/share
 at_exit "rm -rf '$share/talk'"
 for n in n1 n2; do
 	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'

@@ -8,7 +8,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
-share=$TEST_O/vm/share
+share=$VMDIR/share
 
 step "build a module with a different protocol version"
 cp -r "$TEST_TOP/kmod" "$TEST_TOP/include" "$TMP"

@@ -6,7 +6,7 @@
 # source or target node, or is disabled. MOVED="" skips the first part.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-NETDIR=$TEST_O/vm
+NETDIR=$VMDIR
 share=$NETDIR/share
 cp "$TEST_O/bin/count-client" "$share/"
 at_exit "rm -f '$share'/{count-client,file,sent,read-*,probe,server,echo,talk,take}"

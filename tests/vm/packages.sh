@@ -12,7 +12,7 @@ packages netssi
 cluster_up 2
 cluster_vip 2
 tmpdir
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "${DEBS[@]}" "$TEST_TOP/scripts/install" "$TEST_O/bin/count-client" "$share"
 grep -v :/usr/lib/modules/ "$TEST_O/manifest" >"$share/manifest"
 at_exit "rm -f '$share'/{netssi_*.deb,install,count-client,manifest}"

@@ -8,7 +8,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 [ -n "${KERNEL_DIR-}" ] || skip "the debug kernel: make check-debug"
 tmpdir
-share=$TEST_O/vm/share
+share=$VMDIR/share
 at_exit "rm -rf '$share/planted' '$share/hold_test'"
 
 # plant NAME FILE PERL: builds the module with the Perl substitution applied to FILE.

@@ -7,7 +7,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/bin/count-client" "$TEST_O/bin/moved-memory" "$share/"
 at_exit "rm -f '$share/count-client' '$share/moved-memory'"
 cluster_up

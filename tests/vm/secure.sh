@@ -21,7 +21,7 @@ tell()
 at_exit tell
 cluster_up
 tmpdir
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/bin/tipc_attack" "$share/"
 cluster_form
 

@@ -7,7 +7,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/socket_states.sh"
-NETDIR=$TEST_O/vm
+NETDIR=$VMDIR
 cp "$TEST_TOP/tests/net/support/socket_states.py" "$NETDIR/share/"
 at_exit "rm -f '$NETDIR/share/socket_states.py'"
 cluster_up 2

@@ -13,8 +13,8 @@ REUSE=1 "$TEST_TOP/tests/vm/demo"
 # The demo has powered off n1. listen() itself must report the result, and no socket may be closed by netd
 # afterwards. listen.sh has more cases.
 step "n2 and n3 listen on the same port simultaneously: one succeeds, the other gets EADDRINUSE"
-cp "$TEST_O/bin/listen-try" "$TEST_O/vm/share/"
-at_exit 'rm -f "$TEST_O/vm/share/listen-try"'
+cp "$TEST_O/bin/listen-try" "$VMDIR/share/"
+at_exit 'rm -f "$VMDIR/share/listen-try"'
 for node in n2 n3; do
 	wait_get $node status '.[0].datapath.listen' synchronous
 done

@@ -8,7 +8,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 1
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O/tests/core_stress_test" "$TEST_O/bin/listen-try" "$share/"
 at_exit "rm -f '$share'/{core_stress_test,listen-try}"
 

@@ -29,7 +29,7 @@ packets() { on "$1" cat /sys/class/infiniband/rxe0/ports/1/hw_counters/rcvd_pkts
 
 redis n1
 wait_for "an answer" 20 answers
-cp "$TEST_O/bin/count-client" "$TEST_O/vm/share"
+cp "$TEST_O/bin/count-client" "$VMDIR/share"
 on client install /share/count-client /usr/local/bin
 count_begin -i 20
 

@@ -10,7 +10,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
 cluster_up 2
-dir=$TEST_O/vm/share/carried
+dir=$VMDIR/share/carried
 rm -rf "$dir"
 mkdir -p "$dir/mirror"
 at_exit "rm -rf '$dir'"

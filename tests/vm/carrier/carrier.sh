@@ -9,7 +9,7 @@
 # users. STRESS_SEED=N reproduces a run; STRESS_SECONDS=N sets its duration.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=$TEST_O/vm/share
+share=$VMDIR/share
 cp "$TEST_O"/bin/{carrier-try,carried-talk} "$share/"
 at_exit "rm -f '$share'/{carrier-try,carried-talk}"
 seed=${STRESS_SEED:-1} seconds=${STRESS_SECONDS:-$((2 * ${SLOW:-1}))}

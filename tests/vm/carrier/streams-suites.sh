@@ -5,7 +5,7 @@
 # module relays the streams and provides the TCP bypass. SUITES="streams/pipes ..." selects other tests.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-NETDIR=${VMDIR:-$TEST_O/vm}
+NETDIR=$VMDIR
 at_exit 'for node in n1 n2 n3; do cluster start $node; on $node rm -f /etc/netssi/netd.conf; done'
 
 for test in ${SUITES:-streams/socket-calls streams/pipes}; do

@@ -8,7 +8,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
-share=${VMDIR:-$TEST_O/vm}/share
+share=$VMDIR/share
 last=n${NODES:-3}
 cp "$TEST_O"/bin/count-{client,udp} "$share/"
 at_exit "tail -n 2 '$TMP'/*; rm -f '$share'/count-{client,udp}"

@@ -7,7 +7,7 @@
 # a rule, also while rules are added and flushed.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=${VMDIR:-$TEST_O/vm}/share/dip
+share=$VMDIR/share/dip
 mkdir -p "$share/tests/unit"
 at_exit "rm -rf '$share'"
 cp "$TEST_O/tests/dip_target_test" "$share/"

@@ -8,7 +8,7 @@
 # invalid requests, namespaces, and loading and unloading under traffic. FILTER is a Google Test filter.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=${VMDIR:-$TEST_O/vm}/share/dip
+share=$VMDIR/share/dip
 mkdir -p "$share/tests/unit"
 at_exit "rm -rf '$share'"
 cp "$TEST_O/tests/dip_module_test" "$share/"

@@ -5,7 +5,7 @@
 # SUITES="vip/basic ..." selects other tests.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-NETDIR=${VMDIR:-$TEST_O/vm}
+NETDIR=$VMDIR
 cp "$TEST_O"/bin/count-{client,udp} "$NETDIR/share/"
 at_exit "rm -f '$NETDIR'/share/count-{client,udp}"
 on client ln -sf /share/count-client /share/count-udp /usr/local/bin/

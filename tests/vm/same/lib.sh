@@ -10,7 +10,7 @@
 # unloaded NODE            Try to unload the module.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-share=$TEST_O/vm/share
+share=$VMDIR/share
 
 same_share()
 {

@@ -87,15 +87,18 @@ image="/run/netssi/images/*/inventory.img"
 	until [ -p $image ]; do :; done
 	while [ -p $image ]; do :; done
 	kill -STOP $$
-	until [ -L /var/log/alice/d ]; do :; done
-	kill -CONT $$
 } &) # the helper must not be a child of CRIU
 [ "$2" != swrk ] || until [ -e /run/looks ]; do :; done
 exec /opt/criu-testing/criu "$@"
 EOF2
 criu_is n2 /etc/netssi/criu
-on n2 sh -c 'until [ -f /run/netssi/images/*/inventory.img ]; do sleep 0.01; done; mv -T --exchange /var/log/alice/l /var/log/alice/d' &
-refused_by old "Too many levels of symbolic links"
+refused_by old "Too many levels of symbolic links" &
+migration=$!
+# The restore disables symlinks in CRIU's mounts after its last check of the paths.
+is_checked() { criu=$(on n2 pgrep -r T -x criu) && on n2 grep -q nosymfollow "/proc/$criu/mountinfo"; }
+wait_for "the paths are checked" 10 is_checked
+on n2 sh -c "mv -T --exchange /var/log/alice/l /var/log/alice/d; kill -CONT $criu"
+wait $migration
 assert_eq "$(on n2 cat /srv/root/there)" secret
 wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "new n1 running, old n1 running"
 

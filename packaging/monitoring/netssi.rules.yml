@@ -39,6 +39,19 @@ groups:
         annotations:
           summary: "{{ $labels.app }} fails its health check"
           description: "Check `netctl logs {{ $labels.app }}`."
+      - alert: NetssiServiceDown
+        expr: max by (service) (netssi_service_instances_running) < max by (service) (netssi_service_instances_wanted)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Service {{ $labels.service }} lacks an instance"
+          description: "Run `netctl service show {{ $labels.service }}` for the cause."
+      - alert: NetssiServiceRestarts
+        expr: max by (service) (increase(netssi_service_restarts_total[15m])) > 4
+        labels: {severity: ticket}
+        annotations:
+          summary: "Service {{ $labels.service }} keeps failing"
+          description: "Run `netctl service show {{ $labels.service }}` for its last exit."
       - alert: NetssiAddressUnreachable
         expr: netssi_vip_reachable == 0
         for: 1m

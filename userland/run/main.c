@@ -43,6 +43,7 @@
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 #include "userland/run/requests.h"
+#include "userland/run/service.h"
 #include "userland/run/app/app_image.h"
 
 #define DESC_MAX	 (256 << 10)
@@ -384,7 +385,7 @@ static int supervise(void)
 	const struct run_opts *o = &run.opts;
 	int code;
 
-	if (app_image_begin() < 0 || (o->share && !o->again && claim_share_name()))
+	if (app_image_begin() < 0 || (o->share && !o->again && !o->service && claim_share_name()))
 		return RUN_EXIT;
 	run.since_ms = realtime_ms();
 	if (o->detach && !o->again && !o->remote)
@@ -508,7 +509,7 @@ int main(int argc, char **argv)
 		restart_if_requested();
 		return code;
 	}
-	switch (opts_parse(&run.opts, argc, argv)) {
+	switch (service_parse(&run.opts, argc, argv)) {
 	case OPTS_DONE:
 		return print_finish(0, RUN_EXIT);
 	case OPTS_ERROR:

@@ -52,6 +52,8 @@ static json_t *run_flags(void)
 		json_array_append_new(flags, json_string("by-client"));
 	if (run.opts.follows)
 		json_array_append_new(flags, json_string("follows"));
+	if (run.opts.service)
+		json_array_append_new(flags, json_string("service"));
 	return flags;
 }
 
@@ -200,6 +202,24 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, NULL);
 }
 
+static void op_stop(struct supervisor_request rq, json_t *args, int fd)
+{
+	static bool stopping;
+
+	(void)args;
+	(void)fd;
+	if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held()) {
+		supervisor_error(rq, "try again", "the application is not running at the moment");
+		return;
+	}
+	freeze_over();
+	health_end_wanted();
+	if (!stopping)
+		app_terminate();
+	stopping = true;
+	supervisor_ok(rq, NULL);
+}
+
 static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_int_t sig = field_int(args, "sig");
@@ -301,6 +321,7 @@ static const struct {
 	{"admit", submit_admit},
 	{"refuse", op_refuse},
 	{"undrain", op_undrain},
+	{"stop", op_stop},
 	{"signal", op_signal},
 	{"logs", op_logs},
 	{"enter", enter_request},

@@ -202,6 +202,10 @@ static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
 		return check_vip_add(c, m, args);
 	if (c->command == &cmd_vip_del)
 		return check_vip_del(m, args);
+	if (c->command == &cmd_service_add)
+		return netctl_request_optional(c, "service-add-check", json_incref(args));
+	if (c->command == &cmd_service_del)
+		return EXIT_OK;
 	if (c->command == &cmd_port_add)
 		return check_port_add(c, m, args);
 	if (c->command == &cmd_port_del)

@@ -24,10 +24,12 @@ enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO
 enum value_kind {
 	VALUE_NONE, /* a flag without a value */
 	VALUE_TEXT,
+	VALUE_ANY, /* like VALUE_TEXT, but may be empty */
 	VALUE_NODE,
 	VALUE_NODES, /* all, or a comma-separated list */
 	VALUE_SETTING,
 	VALUE_APP,
+	VALUE_SERVICE,
 	VALUE_VIP,	/* an existing VIP */
 	VALUE_ADDR,	/* IP address */
 	VALUE_ADDR_LEN, /* ADDR/LEN */
@@ -78,7 +80,10 @@ struct netctl_command {
 /* clang-format off */
 #define NETCTL_COMMANDS(C, H) \
 	H("Show the cluster's state") \
-	C(status) C(nodes) C(vips) C(ports) C(apps) C(top) C(watch) \
+	C(status) C(nodes) C(vips) C(ports) C(services) C(apps) C(top) C(watch) \
+	H("Manage services") \
+	C(service_add) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
+	C(service_del) \
 	H("Manage applications") \
 	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(weight) C(unit) C(images) C(image_del) \
 	H("Migrate and checkpoint applications") \
@@ -120,6 +125,8 @@ struct netctl {
 /* netctl_args.c: parse the command line into *c. Returns 0, or prints an error and returns EXIT_USAGE. */
 int netctl_parse(struct netctl *c, int argc, const char *const *argv);
 const struct netctl_command *netctl_find(const char *first, const char *second);
+/* Apply an option that all commands have. Returns false if `word` is not one. */
+bool netctl_common_option(struct netctl *c, const char *word);
 /* Return true if this is the first word of a two-word command. */
 bool netctl_is_group(const char *first);
 /* Return the value of an option, or NULL if it was not given. */

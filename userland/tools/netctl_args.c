@@ -100,10 +100,14 @@ static const char *equivalent_command(const char *first)
 	static const struct {
 		const char *theirs, *ours;
 	} names[] = {
-		{"events", "watch"},  {"kill", "signal"},  {"move", "migrate"},	    {"pause", "freeze"},
-		{"remove", "leave"},  {"run", "ssi-run"},  {"standby", "drain"},    {"start", "ssi-run"},
-		{"stop", "signal"},   {"unpause", "thaw"}, {"unstandby", "resume"}, {"image rm", "image del"},
-		{"rmi", "image del"},
+		{"events", "watch"},	      {"kill", "signal"},
+		{"move", "migrate"},	      {"pause", "freeze"},
+		{"remove", "leave"},	      {"run", "ssi-run"},
+		{"standby", "drain"},	      {"start", "service start"},
+		{"stop", "service stop"},     {"unpause", "thaw"},
+		{"unstandby", "resume"},      {"image rm", "image del"},
+		{"rmi", "image del"},	      {"service rm", "service del"},
+		{"service list", "services"}, {"service status", "service show"},
 	};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
@@ -164,7 +168,7 @@ static int usage_error(const struct netctl_command *cmd, const char *what, const
 
 /* ---- options ---- */
 
-static bool common_option(struct netctl *c, const char *word)
+bool netctl_common_option(struct netctl *c, const char *word)
 {
 	if (!strcmp(word, "-j") || !strcmp(word, "--json"))
 		c->json = true;
@@ -262,7 +266,7 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 {
 	int i = 0;
 
-	while (i < argc && argv[i][0] == '-' && common_option(c, argv[i]))
+	while (i < argc && argv[i][0] == '-' && netctl_common_option(c, argv[i]))
 		i++;
 	*used = i;
 	if (i == argc) {
@@ -304,7 +308,7 @@ int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 			dashes = n;
 		else if (dashes >= 0 || argv[i][0] != '-' || !argv[i][1])
 			words[n++] = argv[i];
-		else if (!common_option(c, argv[i]))
+		else if (!netctl_common_option(c, argv[i]))
 			r = take_option(c, argc, argv, &i);
 	}
 	if (r == EXIT_OK && !c->help && c->command)

@@ -60,7 +60,7 @@ void netctl_help(void)
 		const struct netctl_command *cmd = lines[i].command;
 
 		if (cmd)
-			printf("  %s%-10s%s %s\n", print_on(PRINT_BOLD), cmd->name, print_off(PRINT_BOLD),
+			printf("  %s%-15s%s %s\n", print_on(PRINT_BOLD), cmd->name, print_off(PRINT_BOLD),
 			       cmd->summary);
 		else
 			printf("\n%s:\n", lines[i].heading);
@@ -281,6 +281,9 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	case VALUE_APP:
 	case VALUE_WHAT:
 		offer_names("apps", "app", word);
+		break;
+	case VALUE_SERVICE:
+		offer_names("services", "service", word);
 		break;
 	case VALUE_VIP:
 	case VALUE_PORT:

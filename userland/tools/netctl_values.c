@@ -364,6 +364,12 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 		return is_name_list(text) ? NULL : "specify all, or node names separated by commas";
 	case VALUE_APP:
 		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
+	case VALUE_SERVICE:
+		return is_app(text) && !strchr(text, '@') ? NULL
+							  : "service names consist of letters, digits, '.', "
+							    "'_' and '-'; see `netctl services`";
+	case VALUE_ANY:
+		return NULL;
 	case VALUE_VIP:
 	case VALUE_ADDR:
 		return is_addr(text) ? NULL : "specify an IP address";

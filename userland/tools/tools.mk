@@ -3,7 +3,7 @@ netctl_commands := $(sort $(wildcard userland/tools/commands/cmd_*.c))
 netctl_rest := userland/tools/netctl_args.c userland/tools/netctl_help.c userland/tools/netctl_talk.c \
 	userland/tools/netctl_values.c userland/tools/apply_check.c userland/tools/conf_value.c userland/tools/core_module.c \
 	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/words.c \
-	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c \
+	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c $(sort $(wildcard userland/tools/service_*.c)) \
 	$(sort $(wildcard userland/tools/ipc/*.c)) $(filter-out %/rsh.c,$(sort $(wildcard userland/tools/exec/*.c)))
 NETCTL_LIBS := -lmnl -ljansson -lz -lssl -lcrypto
 
@@ -13,7 +13,7 @@ $(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NE
 $(call prog,ssi-rsh,userland/tools/exec/rsh.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
 INSTALL_BIN += $(O)/bin/netctl $(O)/bin/ssi-rsh
 INSTALL_COMPLETION += $(addprefix userland/tools/completion/,netctl ssi-rsh ssi-run netd)
-INSTALL_MAN += $(addprefix docs/man/,netctl.8 netd.8 netd.conf.5 ssi-rsh.1 ssi-run.1 ssi-streams.8 ssi-fence.8)
+INSTALL_MAN += $(addprefix docs/man/,netctl.8 netctl-service.8 netd.8 netd.conf.5 ssi-rsh.1 ssi-run.1 ssi-streams.8 ssi-fence.8)
 INSTALL_OTHER += 0644:userland/tools/exec/clustershell.conf:$(prefix)/share/netssi/clustershell.conf
 # Install netctl as ssictl too, for systems that have another program called netctl.
 INSTALL_LINKS += netctl:$(prefix)/bin/ssictl netctl:$(prefix)/share/bash-completion/completions/ssictl

@@ -23,6 +23,8 @@ static bool take_word(char **from, char *to, const char **why)
 			quote = '\0';
 		} else if (!quote && (c == '"' || c == '\'')) {
 			quote = c;
+		} else if (c == '\\' && quote != '\'' && (*from)[1] == '\n') {
+			++*from;
 		} else if (c == '\\' && quote != '\'' && (*from)[1]) {
 			*to++ = *++*from;
 		} else if (!quote && strchr("$`;&|<>()", c)) {
@@ -44,6 +46,10 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 
 	for (;;) {
 		line += strspn(line, BLANKS);
+		if (!strncmp(line, "\\\n", 2)) {
+			line += 2;
+			continue;
+		}
 		if (!*line || *line == '#')
 			return n;
 		if (n == WORDS_MAX) {
@@ -54,6 +60,26 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 		if (!take_word(&line, line, why))
 			return -1;
 	}
+}
+
+char *words_next_line(char **rest)
+{
+	char *line = *rest, *at, quote = '\0';
+
+	for (at = line; at && *at && (quote || *at != '\n'); at++) {
+		if (*at == quote)
+			quote = '\0';
+		else if (*at == '\\' && quote != '\'' && at[1])
+			at++;
+		else if (!quote && (*at == '"' || *at == '\''))
+			quote = *at;
+		else if (!quote && *at == '#' && (at == line || strchr(BLANKS, at[-1])))
+			at += strcspn(at, "\n") - 1;
+	}
+	*rest = at && *at ? at + 1 : NULL;
+	if (at)
+		*at = '\0';
+	return line;
 }
 
 char *words_quote(const char *word)

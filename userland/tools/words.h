@@ -3,13 +3,15 @@
 #ifndef SSI_WORDS_H
 #define SSI_WORDS_H
 
-#define WORDS_MAX 32
+#define WORDS_MAX 4096
 
 /*
  * Split `line` in place and return the number of words, or -1 with *why set. Unquoted shell metacharacters
  * such as $, ` and ; are rejected.
  */
 int words_split(char *line, const char *words[WORDS_MAX], const char **why);
+/* Like strsep() for lines, but a line continues while a quote is open or after a backslash. */
+char *words_next_line(char **rest);
 /* Quote a word so that a shell and words_split() read it literally. The caller frees the result. */
 char *words_quote(const char *word);
 

@@ -25,7 +25,7 @@
  *   home       home node
  *   hostname   only with --hostname: the application's host name
  *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
- *              "local-tcp-spin", "calls-all", "by-client" and "follows"
+ *              "local-tcp-spin", "calls-all", "by-client", "follows" and "service"
  *   weight     value of --weight, or of the last `weight` request
  *   data       array of --data directories
  *   data_node  node that has `data` while the application does not run there yet; "" for this node
@@ -104,6 +104,9 @@
  *
  * refuse  text  (running)
  *     Shows the error `text` and terminates the application. The supervisor exits with 125.
+ *
+ * stop  (running or paused)
+ *     Terminates the application, and kills it if it does not exit in time. Repeats have no effect.
  *
  * signal  sig
  *     Sends a signal to the application. If that ends a job before it has started, the reply has

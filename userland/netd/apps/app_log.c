@@ -72,6 +72,14 @@ static json_t *tail(const char *app, size_t lines)
 	return json_pack("{so sI}", "lines", list, "time_ms", (json_int_t)time_ms);
 }
 
+json_t *app_log_tail(const char *app, size_t lines)
+{
+	json_t *answer = tail(app, lines), *list = json_incref(json_object_get(answer, "lines"));
+
+	json_decref(answer);
+	return list;
+}
+
 /* ---- search across all nodes ---- */
 
 struct search {

@@ -6,6 +6,7 @@
 #ifndef SSI_APP_LOG_H
 #define SSI_APP_LOG_H
 
+#include <jansson.h>
 #include <stdint.h>
 
 struct ctl_request;
@@ -16,6 +17,8 @@ struct netd;
  * where it ran last.
  */
 void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int64_t lines);
+/* Returns a new array with the last lines of the local log, or NULL if there is no log. */
+json_t *app_log_tail(const char *app, size_t lines);
 int app_log_start(struct netd *n);
 
 #endif

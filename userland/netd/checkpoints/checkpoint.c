@@ -54,6 +54,12 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 		apps_fail_unknown(n, r, app);
 		return;
 	}
+	if (v.flags & APP_SERVICE && !leave) {
+		ctl_fail(r, CTL_FAILED,
+			 "add --leave-running, and then use `netctl service stop` if it must stop",
+			 "%s is a service, so the cluster would start it again at once", app);
+		return;
+	}
 	request = json_pack("{ss ss sb si si}", "app", app, "dir", dir, "leave", leave, "keep_s", (int)keep_s,
 			    "versions", (int)versions);
 	ask_node(n, r, v.node, "checkpoint-run", request, MOVE_ROUND_MS);

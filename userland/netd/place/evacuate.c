@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * A round handles the affected applications one at a time. Each is migrated if its rules allow automatic
- * migrations. Otherwise, or if no node takes it, it is terminated, provided that a standby waits on a node
- * with a link. Nothing flaps: a round starts only after other nodes have been better off for a while, they
+ * migrations. Otherwise, or if no node takes it, it is terminated, provided that it is a service that can start
+ * on a node with a link, or that a standby waits on one. Nothing flaps: a round starts only after other nodes have been better off for a while, they
  * are the only targets, and no application returns when the link does.
  */
 #include "evacuate.h"
@@ -14,6 +14,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/datapath/links.h"
@@ -21,6 +22,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
+#include "userland/netd/sets/service_table.h"
 
 #define CHECK_MS     500
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
@@ -85,19 +87,41 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 	return false;
 }
 
+/* The cluster starts a service on another node, unless its data is here. */
+static bool service_can_fail_over(struct netd *n, const struct app_value *v)
+{
+	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
+	const struct kddm_object *obj;
+
+	if (!(v->flags & APP_SERVICE) || !service ||
+	    ((const struct service_value *)service->value)->flags & SERVICE_DATA)
+		return false;
+	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *node = obj->value;
+
+		if (nodes_in_datapath(node) && can_serve(n, node->number) &&
+		    !member_drained(n->member, node->number) &&
+		    constraints_check(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
+			    RULES_ALLOW)
+			return true;
+	}
+	return false;
+}
+
 static void on_standbys(void *arg, json_t *answers)
 {
 	struct netd *n = arg;
 	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), evacuation.app) : NULL;
 	struct app_value v;
 
-	if (k && is_affected(n, evacuation.app, &v) && has_useful_standby(n, answers)) {
-		log_warn("terminating application %s, so that a standby with a link takes over",
-			 evacuation.app);
+	if (k && is_affected(n, evacuation.app, &v) &&
+	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
+		log_warn("terminating application %s, so that a node with a link takes over", evacuation.app);
 		supervisor_call(
 			k,
 			json_pack("{ss ss}", "op", "refuse", "text",
-				  "the VIP's interface has no link on this node; a standby takes over"),
+				  "the VIP's interface has no link on this node; another node takes over"),
 			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
 	}
 	next_app(n);

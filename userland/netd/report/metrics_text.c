@@ -22,6 +22,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/place/balance.h"
 #include "userland/netd/place/load.h"
+#include "userland/netd/services/service_report.h"
 
 static void family(FILE *f, const char *name, const char *type, const char *help)
 {
@@ -177,6 +178,39 @@ static void put_apps(FILE *f, struct netd *n)
 		label(f, "app", name, true);
 		fprintf(f, "} %d\n", !(v.flags & APP_FAILING));
 	}
+}
+
+static void put_services(FILE *f, struct netd *n)
+{
+	static const struct {
+		const char *name, *type, *field, *help;
+	} families[] = {
+		{"service_instances_wanted", "gauge", "wanted",
+		 "Declared instances of each service; 0 if it is stopped"},
+		{"service_instances_running", "gauge", "running",
+		 "Instances of each service that have started and are ready"},
+		{"service_restarts_total", "counter", "restarts",
+		 "Failures of each service's instances since it was last stopped"},
+	};
+	json_t *rows = json_array(), *row;
+	const struct kddm_object *obj;
+	size_t r;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (service_is_definition(obj))
+			json_array_append_new(rows, service_json(n, obj));
+	}
+	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
+		family(f, families[i].name, families[i].type, families[i].help);
+		json_array_foreach(rows, r, row)
+		{
+			fprintf(f, "netssi_%s{", families[i].name);
+			label(f, "service", field_text(row, "service"), true);
+			fprintf(f, "} %d\n", (int)field_int(row, families[i].field));
+		}
+	}
+	json_decref(rows);
 }
 
 /* ---- load, as in `netctl load` ---- */
@@ -361,6 +395,7 @@ char *metrics_text(struct netd *n, size_t *len)
 	json_decref(status);
 	put_objects(f, n);
 	put_apps(f, n);
+	put_services(f, n);
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);

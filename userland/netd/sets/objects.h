@@ -109,6 +109,7 @@ enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_FAILING   0x10 /* the last health check failed; without APP_CHECKED, a backend awaits its first */
 #define APP_CLIENT    0x20 /* its ports get PORT_CLIENT */
 #define APP_UNCERTAIN 0x40 /* its start record was reconstructed and may be incomplete */
+#define APP_SERVICE   0x80 /* an instance of a service (service_table.h) */
 
 struct app_value {
 	uint16_t node;

@@ -2,8 +2,106 @@
 /* The rules of the table `services`; see service_table.h. */
 #include "service_table.h"
 
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#define IS_STRING(array) (memchr(array, 0, sizeof(array)) != NULL)
+
+static size_t name_length(const char *key, size_t key_len)
+{
+	const char *slash = memchr(key, '/', key_len);
+
+	return slash ? (size_t)(slash - key) : key_len;
+}
+
+bool service_is_definition(const struct kddm_object *obj)
+{
+	return name_length(obj->key, obj->key_len) == obj->key_len;
+}
+
+json_t *service_definition(const struct kddm_object *obj)
+{
+	const struct service_value *v = obj->value;
+
+	return json_loads((const char *)obj->value + v->text_at, 0, NULL);
+}
+
+void service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
+{
+	snprintf(name, APP_NAME_MAX, "%.*s", (int)name_length(obj->key, obj->key_len),
+		 (const char *)obj->key);
+}
+
+void instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE])
+{
+	snprintf(key, INSTANCE_KEY_SIZE, "%.63s/%hu", service, (unsigned short)index);
+}
+
+const struct kddm_object *service_find(const struct objects *sets, const char *name)
+{
+	return *name && !strchr(name, '/') ? kddm_find(sets->services, name, strlen(name)) : NULL;
+}
+
+const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index)
+{
+	char key[INSTANCE_KEY_SIZE];
+
+	instance_key(service, index, key);
+	return kddm_find(sets->services, key, strlen(key));
+}
+
+static bool definition_valid(const struct service_value *v, size_t len)
+{
+	return len > sizeof(*v) && v->text_at >= sizeof(*v) && v->text_at < len &&
+	       !((const char *)v)[len - 1] && v->goal >= SERVICE_RUN && v->goal <= SERVICE_DELETE &&
+	       v->instances >= 1 && v->instances <= SERVICE_INSTANCES_MAX && IS_STRING(v->rules.apart) &&
+	       IS_STRING(v->rules.nodes);
+}
+
+static bool instance_valid(const struct instance_value *v, size_t len)
+{
+	return len >= sizeof(*v) && v->state >= INSTANCE_UNPLACED && v->state <= INSTANCE_BACKOFF &&
+	       IS_STRING(v->app) && IS_STRING(v->waits) && IS_STRING(v->last.why) &&
+	       IS_STRING(v->last.output);
+}
+
+static bool object_valid(const void *key, size_t key_len, const void *value, size_t value_len)
+{
+	size_t name = name_length(key, key_len);
+
+	if (!name || name >= APP_NAME_MAX || key_len >= INSTANCE_KEY_SIZE || memchr(key, 0, key_len))
+		return false;
+	return name == key_len ? definition_valid(value, value_len) : instance_valid(value, value_len);
+}
+
+void instance_lose(struct instance_value *v, uint32_t node)
+{
+	if (v->state == INSTANCE_RUNNING) {
+		v->last = (struct instance_exit){.node = (uint16_t)node, .kind = END_NODE};
+		v->restarts++;
+		v->failures = 0;
+	}
+	v->state = INSTANCE_UNPLACED;
+}
+
+/* The rule of `apps` has run already, so an application that is still there has migrated. */
+static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
+{
+	const struct kddm_object *app;
+	struct instance_value v;
+
+	object_read(obj, &v, sizeof(v));
+	app = *v.app ? kddm_find(kddm_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
+	if (!app)
+		instance_lose(&v, dead);
+	kddm_apply_put(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v), app ? app->owner : 0);
+}
+
 const struct kddm_type services_type = {
 	.id = OBJECT_SERVICES,
 	.name = "services",
 	.level = LEVEL_0_3,
+	.on_death = instance_on_death,
+	.valid = object_valid,
 };

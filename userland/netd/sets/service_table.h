@@ -1,10 +1,99 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The replicated table `services`: the definitions of services. */
+/*
+ * The replicated table `services`. It has two kinds of objects:
+ *
+ *   NAME        a service: what the administrator has declared. Only commands change it. It has no owner.
+ *   NAME/INDEX  one instance of that service. Its owner is the node that runs it or must start it, and only
+ *               that node changes it. The leader assigns an instance without an owner.
+ *
+ * An instance runs as an application with a fixed name, so the `apps` table ensures that it runs only once.
+ */
 #ifndef SSI_SERVICE_TABLE_H
 #define SSI_SERVICE_TABLE_H
 
 #include "objects.h"
 
+#define SERVICE_INSTANCES_MAX 1000
+#define INSTANCE_KEY_SIZE     (APP_NAME_MAX + 8)
+
+enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
+
+#define SERVICE_SHARED 0x01 /* the instances are backends of load-balanced ports */
+#define SERVICE_DATA   0x02 /* the service has --data directories */
+
+/* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
+struct service_value {
+	uint64_t serial;     /* raised by every change, which also ends the back-off of the instances */
+	uint64_t generation; /* serial of the last change that requires a restart */
+	uint16_t text_at;    /* offset of the definition, so that this structure can grow */
+	uint16_t instances;
+	uint16_t first_node; /* the preferred node after `add` or `start`, or 0 */
+	uint8_t goal;	     /* enum service_goal */
+	uint8_t flags;
+	struct app_rules rules;
+};
+
+#define SERVICE_TEXT_MAX (KDDM_VALUE_MAX - sizeof(struct service_value) - 1)
+
+enum instance_state {
+	INSTANCE_UNPLACED = 1, /* it has no owner */
+	INSTANCE_STARTING,
+	INSTANCE_RUNNING, /* it has become ready since its start */
+	INSTANCE_STOPPING,
+	INSTANCE_BACKOFF, /* it has failed, and the next start is delayed */
+};
+
+enum instance_end {
+	END_NONE,
+	END_STATUS, /* `code` is the exit status */
+	END_SIGNAL, /* `code` is the signal */
+	END_OOM,
+	END_UNHEALTHY, /* `why` is the result of the last health check */
+	END_START,     /* ssi-run failed with the status `code` and the message `why` */
+	END_NODE,      /* its node failed or left */
+	END_UNKNOWN,   /* the supervisor was killed, or netd was down */
+};
+
+/* The last time that an instance ended without being asked to. */
+struct instance_exit {
+	uint64_t time_ms; /* Unix time; 0 for END_NODE */
+	uint16_t node;
+	uint8_t kind; /* enum instance_end */
+	uint8_t code;
+	uint8_t pad[4];
+	char why[256];
+	char output[768]; /* its last lines */
+};
+
+struct instance_value {
+	uint64_t serial;     /* of the service, when the instance was last started, placed or failed */
+	uint64_t generation; /* of the service, when the instance was last started */
+	uint64_t since_ms;   /* Unix time of the last change of state */
+	uint64_t failed_on;  /* nodes to avoid; see instance_node_bit() */
+	uint32_t failures;   /* consecutive ones */
+	uint32_t restarts;   /* unrequested ones, since the service was last stopped */
+	uint16_t index;
+	uint8_t state; /* enum instance_state */
+	uint8_t pad[5];
+	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
+	char waits[256];	/* INSTANCE_UNPLACED: why the leader found no node, or "" */
+	struct instance_exit last;
+};
+
 extern const struct kddm_type services_type;
+
+bool service_is_definition(const struct kddm_object *obj);
+/* Returns a new reference to the definition of a service. It contains secrets. */
+struct json_t *service_definition(const struct kddm_object *obj);
+/* Copies the name of the service from the key of either kind of object. */
+void service_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE]);
+
+/* These return NULL if there is no such object. Its value is a struct service_value or instance_value. */
+const struct kddm_object *service_find(const struct objects *sets, const char *name);
+const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index);
+
+/* Records that the instance was lost with `node`. */
+void instance_lose(struct instance_value *v, uint32_t node);
 
 #endif

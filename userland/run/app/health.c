@@ -400,7 +400,7 @@ int health_app_exited(int status)
 	if (health.verdict != VERDICT_ENDED || health.end_wanted)
 		return status;
 	/* An application that dies while it is frozen may continue on the target node. */
-	if (run.opts.detach && run.state != RUN_FROZEN)
+	if (run.opts.detach && !run.opts.service && run.state != RUN_FROZEN)
 		restart_request();
 	return RUN_EXIT << 8;
 }

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The leader's choice of a node for an instance: the node that has its data, or else the planner's choice. */
+#include <stdio.h>
+#include <string.h>
+
+#include "services_int.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/datapath/links.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/place/place.h"
+#include "userland/netd/sets/data_table.h"
+
+#define WHY_SIZE     sizeof(((struct instance_value *)NULL)->waits)
+#define UNKNOWN_NODE (NODES_MAX + 1)
+
+/* One choice at a time, so that each sees the previous ones. */
+static struct {
+	struct netd *netd;
+	bool pending, delayed;
+	bool choosy; /* only the preferred node, or nodes on which the instance has not failed */
+	struct instance instance;
+	struct service_value service;
+} choice;
+
+uint32_t assign_recorded_node(struct netd *n, const char *name, json_t *definition)
+{
+	const struct node_info *info;
+	const char *node = NULL;
+	json_t *dir;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "data"), i, dir)
+		node = node ?: data_table_node(&n->sets, name, json_string_value(dir) ?: "");
+	if (!node)
+		return 0;
+	info = nodes_by_name(kddm_set_by_id(n->kddm, NODES_TYPE_ID),
+			     node); /* includes nodes that have left */
+	return info ? info->number : UNKNOWN_NODE;
+}
+
+/* Returns the only node on which a service with data can start, or 0 for a service without data. */
+static uint32_t data_node_of(struct netd *n, const char *name, const struct kddm_object *service)
+{
+	const struct service_value *v = service->value;
+	json_t *definition;
+	uint32_t node;
+
+	if (!(v->flags & SERVICE_DATA))
+		return 0;
+	definition = service_definition(service);
+	node = assign_recorded_node(n, name, definition);
+	json_decref(definition);
+	return node ?: v->first_node;
+}
+
+/* Returns the end of a sentence that says why the node cannot start the service, or NULL. */
+static const char *node_refusal(struct netd *n, const struct service_value *service, uint32_t node)
+{
+	if (!member_alive(n->member, node))
+		return "is not up";
+	if (member_drained(n->member, node))
+		return "is drained";
+	if (app_rules_check(&service->rules, RULES_START, member_name(n->member, node), false) != RULES_ALLOW)
+		return "is excluded by --nodes";
+	return NULL;
+}
+
+bool assign_usable(struct netd *n, const struct instance *i, const struct kddm_object *service, uint32_t node)
+{
+	const struct service_value *v = service->value;
+	uint32_t data_node = data_node_of(n, i->service, service);
+	bool name_fits = !strchr(i->value.app, '@') == !(v->flags & SERVICE_SHARED);
+
+	return name_fits && !node_refusal(n, v, node) &&
+	       (data_node ? data_node == node : !links_cut_off(n->datapath, node));
+}
+
+/* ---- the names of backends ---- */
+
+struct name_search {
+	const char *app;
+	unsigned int index; /* of the instance that wants the name */
+	bool used;
+};
+
+static void compare_name(void *arg, const char *service, const struct instance_value *v, uint32_t owner)
+{
+	struct name_search *s = arg;
+
+	s->used |= v->index != s->index && !strcmp(v->app, s->app);
+}
+
+static bool try_name(struct netd *n, const struct instance *i, uint32_t node, char app[APP_NAME_MAX])
+{
+	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	struct name_search search = {app, i->value.index, false};
+
+	if (!info || info->state == NODE_LEFT ||
+	    snprintf(app, APP_NAME_MAX, "%s@%s", i->service, info->name) >= APP_NAME_MAX)
+		return false;
+	instances_each(n, compare_name, &search);
+	return !search.used && !objects_app(&n->sets, app, NULL, NULL);
+}
+
+/*
+ * A backend is named NAME@NODE, and no two backends of a port may have the same NODE. It keeps its name if it
+ * can, and otherwise prefers that of its new node. Returns false if no name is free.
+ */
+static bool name_backend(struct netd *n, const struct instance *i, uint32_t node, char app[APP_NAME_MAX])
+{
+	const char *at = strchr(i->value.app, '@');
+	bool found = (at && try_name(n, i, member_find(n->member, at + 1), app)) || try_name(n, i, node, app);
+
+	for (uint32_t other = 1; !found && other <= NODES_MAX; other++)
+		found = try_name(n, i, other, app);
+	return found;
+}
+
+/* ---- the result ---- */
+
+static void write_waiting(struct netd *n, const struct instance *i, const struct service_value *service,
+			  const char *why)
+{
+	struct instance_value v = i->value;
+
+	instance_wait(&v, service, why);
+	v.since_ms = *i->value.waits ? v.since_ms : (uint64_t)realtime_ms();
+	if (i->version == KDDM_ABSENT || memcmp(&v, &i->value, sizeof(v)))
+		instance_write(n, i, &v, 0);
+}
+
+static void write_assigned(struct netd *n, const struct instance *i, const struct service_value *service,
+			   uint32_t node)
+{
+	struct instance_value v = i->value;
+
+	if (!(service->flags & SERVICE_SHARED)) {
+		strcpy(v.app, i->service);
+	} else if (!name_backend(n, i, node, v.app)) {
+		write_waiting(n, i, service, "each name of the form NAME@NODE is in use or too long");
+		return;
+	}
+	log_info("service %s is assigned to %s", v.app, member_name(n->member, node));
+	instance_assign(&v, service, node, (uint64_t)realtime_ms());
+	instance_write(n, i, &v, node);
+}
+
+/* ---- the planner's choice ---- */
+
+/* The planner's snapshot has only the instances that have claimed their names. */
+static void add_assignment(void *arg, const char *name, const struct instance_value *v, uint32_t owner)
+{
+	const struct kddm_object *service = service_find(&choice.netd->sets, name);
+	const char *group = service ? ((const struct service_value *)service->value)->rules.apart : "";
+	const struct plan_app *app = plan_app(arg, v->app);
+	bool runs = app && app->node;
+	struct plan_node *node = runs ? app->node : plan_node(arg, owner);
+
+	if (!node)
+		return;
+	node->apps += !runs;
+	node->closed |= !strcmp(name, choice.instance.service) ||
+			(!runs && *group && !strcmp(group, choice.service.rules.apart));
+}
+
+static uint32_t preferred_node(void)
+{
+	const struct instance *i = &choice.instance;
+
+	return i->version == KDDM_ABSENT && !i->value.index ? choice.service.first_node : 0;
+}
+
+static void adjust(void *arg, struct plan *p)
+{
+	instances_each(choice.netd, add_assignment, p);
+	for (struct plan_node *node = p->nodes; choice.choosy && node < p->nodes + p->n_nodes; node++)
+		node->closed |= preferred_node() ? node->number != preferred_node()
+						 : !!(choice.instance.value.failed_on &
+						      instance_node_bit(node->number));
+}
+
+static void choose(void);
+
+static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
+{
+	struct netd *n = choice.netd;
+	const struct kddm_object *service = service_find(&n->sets, choice.instance.service);
+	bool current = n->datapath && service &&
+		       ((const struct service_value *)service->value)->serial == choice.service.serial;
+
+	if (current && !node && choice.choosy) {
+		choice.choosy = false;
+		choose();
+		return;
+	}
+	if (current && node)
+		write_assigned(n, &choice.instance, &choice.service, node);
+	else if (current)
+		write_waiting(n, &choice.instance, &choice.service,
+			      choice.instance.value.index || choice.service.instances > 1
+				      ? "no permitted node is up, undrained and without another instance"
+				      : "no permitted node is up and undrained");
+	choice.pending = false;
+	if (choice.delayed)
+		services_wake(0);
+}
+
+static void choose(void)
+{
+	const struct place_query query = {.app = choice.instance.service,
+					  .rules = &choice.service.rules,
+					  .occasion = RULES_START,
+					  .age_ms = PLACE_START_AGE_MS,
+					  .adjust = adjust,
+					  .done = on_chosen};
+
+	place_choose(choice.netd, &query);
+}
+
+bool assign_instance(struct netd *n, const struct instance *i)
+{
+	const struct kddm_object *obj = service_find(&n->sets, i->service);
+	const struct service_value *service = obj->value;
+	uint32_t data_node = data_node_of(n, i->service, obj);
+	char why[WHY_SIZE];
+	struct app_value app;
+
+	if (choice.pending)
+		return false;
+	if (!(service->flags & SERVICE_SHARED) && objects_app(&n->sets, i->service, &app, NULL)) {
+		snprintf(why, sizeof(why), "another application with its name is running on %s",
+			 member_name(n->member, app.node));
+		write_waiting(n, i, service, why);
+	} else if (data_node && node_refusal(n, service, data_node)) {
+		snprintf(why, sizeof(why), "its data is on node %s, which %s",
+			 member_name(n->member, data_node), node_refusal(n, service, data_node));
+		write_waiting(n, i, service, why);
+	} else if (data_node) {
+		write_assigned(n, i, service, data_node);
+	} else {
+		choice.netd = n;
+		choice.instance = *i;
+		choice.service = *service;
+		choice.choosy = preferred_node() || i->value.failed_on;
+		choice.pending = true;
+		choice.delayed = false;
+		choose();
+		choice.delayed = choice.pending;
+	}
+	return true;
+}

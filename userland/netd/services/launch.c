@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Runs `ssi-run --service`, and remembers how the start and the application ended until that is recorded. */
+#include <stdio.h>
+#include <string.h>
+
+#include "services.h"
+#include "services_int.h"
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/netd/apps/app_log.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/host/spawn.h"
+
+#define SIDE_BY_SIDE 32	   /* starts that have not claimed their names yet; each is a client of netd */
+#define LISTEN_MS    10000 /* a backend that opens no port counts as ready after this time */
+#define POLL_MS	     100
+#define OUTPUT_LINES 10
+#define RUN_FAILED   125
+
+struct launch {
+	struct launch *next;
+	char app[APP_NAME_MAX];
+	struct child *launcher;	  /* NULL unless ssi-run is running */
+	struct instance_exit end; /* END_NONE until the start fails or the application exits */
+	bool has_run;		  /* the log is that of this start */
+};
+
+static struct launch *launches;
+
+static struct launch **link_of(const char *app)
+{
+	struct launch **p = &launches;
+
+	while (*p && strcmp((*p)->app, app))
+		p = &(*p)->next;
+	return p;
+}
+
+static struct launch *find_or_add(const char *app)
+{
+	struct launch **p = link_of(app);
+
+	if (!*p) {
+		*p = must(calloc(1, sizeof(**p)));
+		snprintf((*p)->app, sizeof((*p)->app), "%s", app);
+	}
+	return *p;
+}
+
+enum launch_state launch_state(const char *app)
+{
+	const struct launch *l = *link_of(app);
+
+	return !l ? LAUNCH_NONE : l->launcher ? LAUNCH_RUNS : LAUNCH_OVER;
+}
+
+void launch_forget(const char *app)
+{
+	struct launch **p = link_of(app), *l = *p;
+
+	if (!l || l->launcher)
+		return;
+	*p = l->next;
+	free(l);
+}
+
+void launch_forget_start(const char *app)
+{
+	const struct launch *l = *link_of(app);
+
+	if (l && !l->has_run)
+		launch_forget(app);
+}
+
+/* ---- the start ---- */
+
+/* Copies text as valid UTF-8, because it becomes part of JSON replies. */
+static void copy_text(char *to, size_t size, const char *text)
+{
+	json_t *clean = jsonline_string(text, size - 1);
+
+	snprintf(to, size, "%s", json_string_value(clean) ?: "");
+	json_decref(clean);
+}
+
+static void on_launched(void *arg, const struct spawn_result *result)
+{
+	struct launch *l = arg;
+
+	l->launcher = NULL;
+	/* If a step of the start has failed, the message says more than the application's exit. */
+	if (result->failure && (l->end.kind == END_NONE || result->status == RUN_FAILED)) {
+		l->end.kind = END_START;
+		l->end.code = (uint8_t)(result->status < 0 ? RUN_FAILED : result->status);
+		copy_text(l->end.why, sizeof(l->end.why), service_failure(result->output));
+	}
+	services_wake(0);
+}
+
+static bool is_crowded(struct netd *n)
+{
+	unsigned int count = 0;
+
+	for (const struct launch *l = launches; l; l = l->next)
+		count += l->launcher && !objects_app(&n->sets, l->app, NULL, NULL);
+	return count >= SIDE_BY_SIDE;
+}
+
+void launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
+{
+	const struct service_value *v = service->value;
+	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
+	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app, NULL},
+				  .input = (const char *)service->value + v->text_at,
+				  .output = SPAWN_CAPTURE,
+				  .done = on_launched,
+				  .arg = l};
+	int err = l ? spawn(n->loop, &run, &l->launcher) : 0;
+
+	if (!err)
+		return;
+	l->end = (struct instance_exit){.kind = END_START, .code = RUN_FAILED};
+	snprintf(l->end.why, sizeof(l->end.why), "cannot run ssi-run: %s", strerror(-err));
+	services_wake(0);
+}
+
+void launch_cancel(const char *app)
+{
+	spawn_abandon(&(*link_of(app))->launcher);
+	services_wake(0);
+}
+
+/* ---- readiness ---- */
+
+static bool has_port(struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.ports, obj)
+	{
+		const struct port_value *v = obj->value;
+
+		if (v->share && !strcmp(v->app, app))
+			return true;
+	}
+	return false;
+}
+
+bool launch_is_ready(struct netd *n, const char *app, const struct app_value *v)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+
+	if (!k || v->state == APP_STARTING)
+		return false;
+	if (json_object_get(supervisor_hello(k), "health") &&
+	    (v->flags & (APP_CHECKED | APP_FAILING)) != APP_CHECKED)
+		return false;
+	if (!v->share || has_port(n, app) || llabs(realtime_ms() - (int64_t)v->since_ms) >= LISTEN_MS)
+		return true;
+	services_wake(POLL_MS);
+	return false;
+}
+
+/* ---- the end ---- */
+
+void services_app_exited(struct supervisor *k, json_t *event)
+{
+	const struct supervisor_status *status = supervisor_status(k);
+	json_t *hello = supervisor_hello(k);
+	struct launch *l = field_contains(hello, "flags", "service") ? find_or_add(supervisor_name(k)) : NULL;
+	json_int_t sig = field_int(event, "signal");
+
+	if (!l)
+		return;
+	l->has_run = true;
+	l->end.kind = field_true(event, "oom") ? END_OOM : sig ? END_SIGNAL : END_STATUS;
+	l->end.code = (uint8_t)(sig ?: field_int(event, "status"));
+	if (l->end.kind == END_STATUS && l->end.code == RUN_FAILED && status->health == SUPERVISOR_FAILS) {
+		l->end.kind = END_UNHEALTHY;
+		copy_text(l->end.why, sizeof(l->end.why), status->health_why);
+	}
+}
+
+/* Keeps as many of the last lines as fit. */
+static void copy_output(const char *app, char *to, size_t size)
+{
+	json_t *lines = app_log_tail(app, OUTPUT_LINES);
+	size_t first = json_array_size(lines), len = 0;
+
+	while (first && (len += json_string_length(json_array_get(lines, first - 1)) + 1) < size)
+		first--;
+	if (first && first == json_array_size(lines))
+		first--;
+	for (len = 0; first < json_array_size(lines); first++) {
+		if (len)
+			to[len++] = '\n';
+		copy_text(to + len, size - len, json_string_value(json_array_get(lines, first)));
+		len += strlen(to + len);
+	}
+	json_decref(lines);
+}
+
+void launch_describe_end(const char *app, struct instance_exit *last)
+{
+	const struct launch *l = *link_of(app);
+
+	last->kind = END_UNKNOWN;
+	if (l && l->end.kind != END_NONE) {
+		last->kind = l->end.kind;
+		last->code = l->end.code;
+		strcpy(last->why, l->end.why);
+	}
+	if (last->kind != END_START || l->has_run)
+		copy_output(app, last->output, sizeof(last->output));
+}
+
+void launch_stop(void)
+{
+	while (launches) {
+		spawn_abandon(&launches->launcher);
+		launch_forget(launches->app);
+	}
+}

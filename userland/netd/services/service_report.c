@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "service_report.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "services_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+
+__attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
+{
+	char *text;
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (vasprintf(&text, fmt, ap) < 0)
+		text = NULL;
+	va_end(ap);
+	return text;
+}
+
+char *service_exit_text(struct netd *n, const struct instance_exit *last)
+{
+	const char *node = member_name(n->member, last->node);
+
+	switch (last->kind) {
+	case END_STATUS:
+		return format("exited with status %u on %s", last->code, node);
+	case END_SIGNAL:
+		return format("was killed by signal %u (%s) on %s", last->code, strsignal(last->code), node);
+	case END_OOM:
+		return format("was killed by the kernel's OOM killer on %s", node);
+	case END_UNHEALTHY:
+		return format("failed its health checks on %s: %s", node, last->why);
+	case END_START:
+		return format("could not start on %s: %s", node,
+			      *last->why ? last->why : "ssi-run was killed");
+	case END_NODE:
+		return format("was lost with node %s", node);
+	default:
+		return format("ended on %s while its supervisor or netd was down", node);
+	}
+}
+
+char *service_failure_text(struct netd *n, const struct instance_value *v)
+{
+	const char *line = strrchr(v->last.output, '\n') ? strrchr(v->last.output, '\n') + 1 : v->last.output;
+	_free_ char *end = NULL;
+
+	if (*v->waits)
+		return format("is waiting: %s", v->waits);
+	end = service_exit_text(n, &v->last);
+	if (!*line || v->last.kind == END_UNHEALTHY)
+		return take_ptr(end);
+	return format("%s (last output: %s)", end ?: "failed", line);
+}
+
+bool service_has_instances(struct netd *n, const char *name, unsigned int first)
+{
+	const struct kddm_object *obj;
+	size_t len = strlen(name);
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		const char *key = obj->key;
+
+		if (obj->key_len > len && key[len] == '/' && !memcmp(key, name, len) &&
+		    ((const struct instance_value *)obj->value)->index >= first)
+			return true;
+	}
+	return false;
+}
+
+/* ---- rows ---- */
+
+static bool has_failed(const struct instance_value *v)
+{
+	return v->state != INSTANCE_RUNNING && v->state != INSTANCE_STOPPING && (v->failures || *v->waits);
+}
+
+static const char *instance_state_name(const struct instance_value *v)
+{
+	if (has_failed(v))
+		return *v->waits ? "waiting" : "failing";
+	return v->state == INSTANCE_RUNNING    ? "running"
+	       : v->state == INSTANCE_STOPPING ? "stopping"
+					       : "starting";
+}
+
+static json_t *exit_json(struct netd *n, const struct instance_exit *last)
+{
+	_free_ char *text = service_exit_text(n, last);
+	json_t *o = json_pack("{ss ss? ss}", "node", member_name(n->member, last->node), "text", text,
+			      "output", last->output);
+
+	if (last->time_ms)
+		ctl_time_set(o, "time", last->time_ms);
+	if (last->kind == END_STATUS || last->kind == END_START)
+		json_object_set_new(o, "status", json_integer(last->code));
+	if (last->kind == END_SIGNAL || last->kind == END_OOM)
+		json_object_set_new(o, "signal", json_integer(last->code));
+	return o;
+}
+
+static json_t *instance_json(struct netd *n, const struct kddm_object *obj)
+{
+	const struct instance_value *v = obj->value;
+	_free_ char *reason = has_failed(v) ? service_failure_text(n, v) : NULL;
+	struct app_value app;
+	bool runs = objects_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
+	uint32_t node = runs ? app.node : obj->owner;
+	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : NULL, "node",
+			      node ? member_name(n->member, node) : NULL, "state", instance_state_name(v),
+			      "restarts", (json_int_t)v->restarts, "reason", reason, "last_exit",
+			      v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
+
+	ctl_time_set(o, "since", v->since_ms);
+	return o;
+}
+
+struct tally {
+	unsigned int running, restarts;
+	json_t *instances, *nodes;
+	json_t *worst; /* the first instance that has a reason */
+};
+
+static void count_instance(struct tally *t, json_t *row)
+{
+	json_array_append_new(t->instances, row);
+	t->restarts += (unsigned int)field_int(row, "restarts");
+	t->running += field_equals(row, "state", "running");
+	if (field_string(row, "node"))
+		json_array_append(t->nodes, json_object_get(row, "node"));
+	if (!t->worst && json_object_get(row, "reason"))
+		t->worst = row;
+}
+
+static const char *service_state_name(const struct service_value *v, const struct tally *t)
+{
+	if (v->goal != SERVICE_RUN)
+		return json_array_size(t->instances) ? "stopping" : "stopped";
+	if (t->worst)
+		return t->running ? "degraded" : field_text(t->worst, "state");
+	return t->running >= v->instances ? "running" : "starting";
+}
+
+json_t *service_json(struct netd *n, const struct kddm_object *service)
+{
+	const struct service_value *v = service->value;
+	struct tally t = {.instances = json_array(), .nodes = json_array()};
+	char name[APP_NAME_MAX];
+
+	service_name(service, name);
+	/* Instances beyond the declared number are listed while they stop. */
+	for (unsigned int i = 0; i < v->instances || instance_find(&n->sets, name, i); i++)
+		if (instance_find(&n->sets, name, i))
+			count_instance(&t, instance_json(n, instance_find(&n->sets, name, i)));
+	return json_pack("{ss ss si si so si sO* so}", "service", name, "state", service_state_name(v, &t),
+			 "running", t.running, "wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes",
+			 t.nodes, "restarts", t.restarts, "reason",
+			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
+			 t.instances);
+}
+
+void service_problems(struct netd *n, json_t *problems)
+{
+	const struct kddm_object *obj, *service;
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		const struct instance_value *v = obj->value;
+		_free_ char *why = NULL;
+
+		if (service_is_definition(obj) || !has_failed(v))
+			continue;
+		service_name(obj, name);
+		service = service_find(&n->sets, name);
+		if (!service || !instance_wanted(service->value, v->index))
+			continue;
+		why = service_failure_text(n, v);
+		json_array_append_new(
+			problems,
+			json_pack("{ss so so}", "severity", "warning", "problem",
+				  json_sprintf("service %s %s", *v->app ? v->app : name, why ?: "failed"),
+				  "remedy", json_sprintf("see `netctl service show %s`", name)));
+	}
+}
+
+/* ---- commands ---- */
+
+const struct kddm_object *service_of_request(struct netd *n, struct ctl_request *r, json_t *args)
+{
+	const char *name = field_text(args, "name");
+	const struct kddm_object *service = service_find(&n->sets, name);
+
+	if (!service && objects_app(&n->sets, name, NULL, NULL))
+		ctl_fail(r, CTL_FAILED, "use `netctl signal`, or name one of `netctl services`",
+			 "%s is an application and not a service", name);
+	else if (!service)
+		ctl_fail(r, CTL_FAILED, "`netctl services` lists the services", "%.80s: no such service",
+			 name);
+	return service;
+}
+
+/* Replaces the values of the environment with null. */
+static void hide_secrets(json_t *layer)
+{
+	json_t *env = json_object_get(layer, "env");
+
+	for (void *it = json_object_iter(env); it; it = json_object_iter_next(env, it))
+		json_object_iter_set_new(env, it, json_null());
+}
+
+static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
+{
+	const struct service_value *v = service->value;
+	json_t *row = service_json(n, service), *definition = service_definition(service);
+
+	if (!secrets) {
+		hide_secrets(definition);
+		hide_secrets(json_object_get(definition, "unit"));
+	}
+	json_object_set_new(definition, "instances", json_integer(v->instances));
+	json_object_set_new(row, "definition", definition);
+	return row;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(field_text(*(json_t *const *)a, "service"), field_text(*(json_t *const *)b, "service"));
+}
+
+/* With "given", as `netctl export` sends it, the rows include the definitions. */
+static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool secrets = field_true(args, "secrets"), given = field_true(args, "given");
+	_free_ json_t **rows = calloc(kddm_count(n->sets.services) + 1, sizeof(*rows));
+	const struct kddm_object *obj, *only = NULL;
+	json_t *list;
+	size_t count = 0;
+
+	if (!rows || (secrets && ctl_uid(r))) {
+		ctl_fail(r, CTL_FAILED, rows ? "run netctl as root" : NULL, "%s",
+			 rows ? "only root may read the environment of a service" : "out of memory");
+		return;
+	}
+	if (field_true(args, "missing_ok") && !service_find(&n->sets, field_text(args, "name"))) {
+		ctl_ok(r, NULL);
+		return;
+	}
+	if (json_object_get(args, "name") && !(only = service_of_request(n, r, args)))
+		return;
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (only ? obj == only
+			 : service_is_definition(obj) &&
+				    !(given &&
+				      ((const struct service_value *)obj->value)->goal == SERVICE_DELETE))
+			rows[count++] = given ? row_with_definition(n, obj, secrets) : service_json(n, obj);
+	}
+	qsort(rows, count, sizeof(*rows), by_name);
+	list = json_array();
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(list, rows[i]);
+	ctl_ok(r, list);
+}
+
+void service_report_start(struct netd *n)
+{
+	ctl_register(n->ctl, "services", CTL_MEMBER, ctl_services, n);
+}

@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/service.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/run.h"
+#include "userland/run/base/env_file.h"
+
+#define NO_HEALTH_CHECK "--no-healthcheck"
+#define DEFAULT_PATH	"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define DEFAULT_MEMLOCK (8 << 20)
+#define LAST_OPTION	"last" /* the value of a final --node, which shows that all options were parsed */
+
+static json_t *words; /* kept, because the options point to its strings */
+static char **word_list;
+
+static void add_word(const char *word)
+{
+	json_array_append_new(words, json_string(word));
+}
+
+static bool has_image(json_t *definition)
+{
+	json_t *word;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "options"), i, word)
+	{
+		if (!strncmp(json_string_value(word) ?: "", "--image=", strlen("--image=")))
+			return true;
+	}
+	return field_contains(definition, "options", "--image");
+}
+
+static void add_options(json_t *layer)
+{
+	json_t *word;
+	size_t i;
+
+	json_array_foreach(json_object_get(layer, "options"), i, word)
+	{
+		if (strcmp(json_string_value(word) ?: "", NO_HEALTH_CHECK))
+			json_array_append(words, word);
+	}
+}
+
+/* The words are only in memory, so the process list does not show the values. */
+static void add_environment(json_t *layer, bool image)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(json_object_get(layer, "env"), name, value)
+	{
+		const char *text = json_string_value(value) ?: "";
+
+		if (image)
+			json_array_append_new(words, json_sprintf("--env=%s=%s", name, text));
+		else
+			setenv(name, text, 1);
+	}
+}
+
+/* Parses the words so far, followed by the definition. A check is like a start on another node. */
+static enum opts_result parse_definition(struct run_opts *o, json_t *definition, bool check)
+{
+	json_t *unit = json_object_get(definition, "unit"), *command = json_object_get(definition, "command");
+	size_t n;
+
+	if (has_image(definition) && !field_contains(definition, "options", NO_HEALTH_CHECK))
+		add_word("--health-from-image");
+	add_options(unit);
+	add_options(definition);
+	if (check)
+		add_word("--node=" LAST_OPTION);
+	add_word("--");
+	json_array_extend(words, json_array_size(command) ? command : json_object_get(unit, "command"));
+	n = json_array_size(words);
+	word_list = calloc(n + 1, sizeof(*word_list));
+	if (!word_list)
+		return OPTS_ERROR;
+	for (size_t i = 0; i < n; i++)
+		word_list[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");
+	return opts_parse(o, (int)n, word_list);
+}
+
+/* ---- ssi-run --service ---- */
+
+/* Replaces what this process has inherited from netd with the defaults of a systemd service. */
+static void forget_netd(void)
+{
+	_close_ int oom = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	if (write(oom, "0", 1) < 0)
+		log_warn("cannot reset the OOM score: %m");
+	setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){DEFAULT_MEMLOCK, DEFAULT_MEMLOCK});
+	umask(022);
+	clearenv();
+	setenv("PATH", DEFAULT_PATH, 1);
+	setenv("HOME", "/root", 1);
+	setenv("LANG", "C.UTF-8", 1);
+}
+
+static enum opts_result prepare_start(struct run_opts *o, json_t *definition, const char *app)
+{
+	enum opts_result result;
+
+	/* The next netd repeats a start that is still pulling its image. The supervisor is a child of this process. */
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || chdir("/") < 0)
+		return OPTS_ERROR;
+	run_to_null(0, 0);
+	forget_netd();
+	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));
+	add_environment(json_object_get(definition, "unit"), has_image(definition));
+	add_environment(definition, has_image(definition));
+	result = parse_definition(o, definition, false);
+	snprintf(o->name, sizeof(o->name), "%s", app);
+	o->service = true;
+	return result;
+}
+
+/* ---- ssi-run --describe ---- */
+
+/* Returns the reason why options that ssi-run accepts do not suit a service, or NULL. */
+static const char *unsuitable(const struct run_opts *o, const char *name)
+{
+	if (o->standby || o->job || o->supervisor || o->again || o->queued)
+		return "--standby and --job cannot be used, because the cluster keeps a service running";
+	if (strcmp(o->node, LAST_OPTION))
+		return !strcmp(o->cmd[-1], "--") ? "the last option needs a value"
+						 : "an argument is not an option; put -- before the command";
+	if (strcmp(o->name, name))
+		return "--name cannot be used, because the application has the name of the service";
+	if (o->share && o->n_data)
+		return "--share cannot be combined with --data, because each instance would have different "
+		       "data; add one service for each directory";
+	for (int i = 0; i < o->n_data; i++)
+		if (*o->data[i] != '/')
+			return "--data needs an absolute path";
+	return NULL;
+}
+
+/* The directory may be on another node, or be a dangling link here. */
+static json_t *resolved_path(const char *dir)
+{
+	_free_ char *copy = strdup(dir), *real = realpath(dir, NULL), *above = NULL;
+	char *slash;
+
+	if (real || !copy)
+		return json_string(real ?: dir);
+	while ((slash = strrchr(copy, '/')) > copy && !slash[1])
+		*slash = '\0';
+	*slash = '\0';
+	above = realpath(copy, NULL);
+	return json_sprintf("%s/%s", above ?: copy, slash + 1);
+}
+
+static enum opts_result describe(struct run_opts *o, json_t *definition, const char *name)
+{
+	json_t *result = json_pack("{s[] s[]}", "data", "env"), *path;
+	const char *why;
+	size_t i;
+
+	json_array_append_new(words, json_sprintf("--name=%s", name));
+	add_word("--node=first");
+	if (parse_definition(o, definition, true) != OPTS_RUN)
+		return OPTS_ERROR;
+	why = unsuitable(o, name);
+	if (why) {
+		log_err("%s", why);
+		return OPTS_ERROR;
+	}
+	json_array_foreach(json_object_get(definition, "env_files"), i, path)
+	{
+		if (env_file_read(json_string_value(path) ?: "", json_object_get(result, "env")) < 0)
+			return OPTS_ERROR;
+	}
+	for (int d = 0; d < o->n_data; d++)
+		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
+	json_object_set(result, "rules", o->rules);
+	json_object_set_new(result, "share", json_boolean(o->share));
+	if (json_dumpf(result, stdout, JSON_COMPACT) == 0)
+		return OPTS_DONE;
+	log_err("--env-file: a variable is not valid UTF-8; save the file as UTF-8");
+	return OPTS_ERROR;
+}
+
+enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
+{
+	bool start = argc == 3 && !strcmp(argv[1], SERVICE_START_OPTION);
+	json_t *definition;
+
+	if (!start && (argc != 3 || strcmp(argv[1], SERVICE_DESCRIBE_OPTION)))
+		return opts_parse(o, argc, argv);
+	definition = json_loadfd(start ? STDIN_FILENO : SERVICE_DESCRIBE_FD, 0, NULL);
+	if (!definition) {
+		log_err("%s is for use by netssi's own programs; see `netctl service add --help`", argv[1]);
+		return OPTS_ERROR;
+	}
+	words = json_pack("[s s]", "ssi-run", "--detach");
+	return start ? prepare_start(o, definition, argv[2]) : describe(o, definition, argv[2]);
+}

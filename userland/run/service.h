@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Turns the definition of a service into the options of a start; see lib/proto/service.h. */
+#ifndef SSI_RUN_SERVICE_H
+#define SSI_RUN_SERVICE_H
+
+#include "userland/run/app/opts.h"
+
+/* Like opts_parse(), but also accepts the two command lines that read a definition. */
+enum opts_result service_parse(struct run_opts *o, int argc, char **argv);
+
+#endif

@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: GPL-2.0
+/* netctl services and service: applications that the cluster keeps running. */
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
+#include "userland/tools/netctl.h"
+#include "userland/tools/service_request.h"
+#include "userland/tools/service_text.h"
+
+#define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
+#define NO_WAIT_OPTION {"no-wait", NULL, VALUE_NONE, NULL, "return once the change is stored"}
+
+/* ---- listing ---- */
+
+static char *running_text(json_t *row)
+{
+	char *text;
+
+	return asprintf(&text, "%d/%d", (int)field_int(row, "running"), (int)field_int(row, "wanted")) < 0
+		       ? NULL
+		       : text;
+}
+
+static int run_services(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"SERVICE", "service", TABLE_BOLD, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
+		{"RUNNING", "running", TABLE_RIGHT, running_text},
+		{"NODES", "nodes", 0, NULL},
+		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+	};
+
+	return netctl_list(c, "services", NULL, columns, N_COLUMNS(columns),
+			   "no services; add one with `netctl service add NAME -- CMD`");
+}
+
+const struct netctl_command cmd_services = {
+	.name = "services",
+	.summary = "list the services, and why one is not running",
+	.run = run_services,
+};
+
+static void print_indented(const char *text)
+{
+	_free_ char *copy = print_plain(must(strdup(text)), "\n");
+
+	for (char *rest = copy; rest && *rest;)
+		printf("  %s\n", strsep(&rest, "\n"));
+}
+
+static void print_lines(json_t *lines)
+{
+	for (size_t i = 0; i < json_array_size(lines); i++)
+		print_indented(json_string_value(json_array_get(lines, i)));
+}
+
+static void print_last_exit(json_t *instance)
+{
+	json_t *last = json_object_get(instance, "last_exit");
+	char age[32] = "";
+
+	if (!last)
+		return;
+	if (field_string(last, "time"))
+		print_age(field_text(last, "time"), age, sizeof(age));
+	printf("\nLast exit%s%s%s: %s %s\n", *age ? ", " : "", age, *age ? " ago" : "",
+	       field_text(instance, "app"), field_text(last, "text"));
+	print_indented(field_text(last, "output"));
+}
+
+static void print_service(json_t *row)
+{
+	static const struct table_column columns[] = {
+		{"APP", "app", TABLE_BOLD, NULL},
+		{"NODE", "node", 0, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
+		{"SINCE", "since", TABLE_AGE, NULL},
+		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+	};
+	json_t *instances = json_object_get(row, "instances");
+	json_t *lines = service_lines(json_object_get(row, "definition"));
+
+	printf("%s: %s\n", field_text(row, "service"), field_text(row, "state"));
+	print_lines(lines);
+	json_decref(lines);
+	if (json_array_size(instances)) {
+		printf("\n");
+		table_print(stdout, instances, columns, N_COLUMNS(columns));
+	}
+	for (size_t i = 0; i < json_array_size(instances); i++)
+		print_last_exit(json_array_get(instances, i));
+}
+
+static int run_show(struct netctl *c)
+{
+	json_t *args = json_pack("{ss sb sb}", "name", c->arg[0], "given", 1, "secrets",
+				 !!netctl_option(c, "secrets"));
+	json_t *result = NULL;
+	int r = netctl_request(c, "services", args, NULL, &result);
+
+	if (r == EXIT_OK && !netctl_json(c, result))
+		print_service(json_array_get(result, 0));
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_service_show = {
+	.name = "service show",
+	.summary = "show a service's definition, its instances and their last exits",
+	.args = {NAME_ARG},
+	.options = {{"secrets", NULL, VALUE_NONE, NULL, "include the values of the environment (root only)"}},
+	.run = run_show,
+};
+
+/* ---- changes ---- */
+
+static void print_result(json_t *row)
+{
+	_free_ char *nodes = table_text(json_object_get(row, "nodes"), 0);
+	bool runs = field_equals(row, "state", "running");
+
+	printf("%s%s is %s%s%s\n",
+	       field_true(row, "changed") ? "" : "unchanged: ", field_text(row, "service"),
+	       field_text(row, "state"), runs ? " on " : "", runs ? nodes : "");
+}
+
+/* Steals `args`. `difference` is NULL, or the lines to add to the result. */
+static int change(struct netctl *c, const char *cmd, json_t *args, json_t *difference)
+{
+	json_t *result = NULL;
+	int r;
+
+	netctl_slow(c, "netctl: waiting for service %s ...", c->arg[0]);
+	netctl_notice_on_interrupt(c, "netctl: the change remains in effect; see `netctl services`");
+	r = netctl_request(c, cmd, args, NULL, &result);
+	if (r == EXIT_OK && difference)
+		json_object_set(json_array_get(result, 0), "difference", difference);
+	if (r == EXIT_OK && !netctl_json(c, result))
+		print_result(json_array_get(result, 0));
+	json_decref(result);
+	return r;
+}
+
+/* The request of `service VERB` is service-VERB. A command file may delete a service that is gone. */
+static int run_change(struct netctl *c)
+{
+	char cmd[32];
+
+	snprintf(cmd, sizeof(cmd), "service-%s", strchr(c->command->name, ' ') + 1);
+	return change(c, cmd,
+		      json_pack("{ss sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
+				"missing_ok", !!c->take),
+		      NULL);
+}
+
+#define CHANGE_COMMAND(verb, text)                                                     \
+	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,    \
+							  .summary = text,             \
+							  .args = {NAME_ARG},          \
+							  .options = {NO_WAIT_OPTION}, \
+							  .run = run_change}
+
+CHANGE_COMMAND(start, "start a stopped service, or retry a failing one now");
+CHANGE_COMMAND(stop, "stop a service until the next start");
+CHANGE_COMMAND(restart, "restart a service, one instance at a time");
+CHANGE_COMMAND(del, "stop a service and delete its definition");
+
+/* Sets *rows to the service with its secrets, or to an empty array. */
+static int read_stored(const struct netctl *c, json_t **rows)
+{
+	struct netctl reader = *c;
+
+	reader.take_args = NULL;
+	return netctl_request(&reader, "services",
+			      json_pack("{ss sb sb sb}", "name", c->arg[0], "given", 1, "secrets", 1,
+					"missing_ok", 1),
+			      NULL, rows);
+}
+
+/* The difference is printed first, because the restart may take long or fail. */
+static int add(struct netctl *c, json_t *args, json_t *old)
+{
+	json_t *wanted = json_copy(json_object_get(args, "definition")), *difference;
+	int r;
+
+	json_object_set(wanted, "instances", json_object_get(args, "instances"));
+	difference = old ? service_difference(old, wanted) : json_array();
+	if (!c->json && !c->take) {
+		print_lines(difference);
+		fflush(stdout);
+	}
+	r = change(c, "service-add", json_incref(args), difference);
+	json_decref(difference);
+	json_decref(wanted);
+	return r;
+}
+
+static int run_add(struct netctl *c)
+{
+	json_t *args = json_object(), *rows = NULL, *old;
+	int r = service_request_parse(c, args);
+
+	if (r == EXIT_OK && c->help) {
+		netctl_help_command(c->command);
+	} else if (r == EXIT_OK && (r = read_stored(c, &rows)) == EXIT_OK) {
+		old = json_object_get(json_array_get(rows, 0), "definition");
+		r = service_request_complete(c, args, old) ?: add(c, args, old);
+	}
+	json_decref(rows);
+	json_decref(args);
+	return r;
+}
+
+const struct netctl_command cmd_service_add = {
+	.name = "service add",
+	.summary = "define or change a service; WORDs are options of ssi-run, then -- CMD",
+	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
+	.options = {{"unit", "UNIT", VALUE_TEXT, NULL, "take the definition from a systemd service"},
+		    {"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes (default: 1)"},
+		    {"node", "NODE", VALUE_NODE, NULL,
+		     "the node of the first start, or with the --data directories"},
+		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable; NAME alone passes on your own"},
+		    {"env-file", "FILE", VALUE_FILE, NULL, "read variables from FILE now"},
+		    {"keep-env", "NAME", VALUE_TEXT, NULL, "keep a variable's stored value"},
+		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},
+		    NO_WAIT_OPTION},
+	.run = run_add,
+	.options_end = 1,
+};
+
+/* ---- reload ---- */
+
+/* Stops at the first failure, so that a bad configuration does not reach all instances. */
+static int reload_instances(struct netctl *c, json_t *row)
+{
+	json_t *instance;
+	size_t i;
+	int r = EXIT_OK;
+
+	if (!field_int(row, "running"))
+		return print_error(EXIT_FAILED, "see `netctl services`", "service %s is not running",
+				   c->arg[0]);
+	json_array_foreach(json_object_get(row, "instances"), i, instance)
+	{
+		json_t *result = NULL;
+
+		if (r != EXIT_OK || !field_equals(instance, "state", "running"))
+			continue;
+		r = netctl_request(c, "service-reload", json_pack("{ss}", "app", field_text(instance, "app")),
+				   NULL, &result);
+		if (r == EXIT_OK && !c->json)
+			printf("reloaded %s on %s\n", field_text(instance, "app"),
+			       field_text(instance, "node"));
+		json_decref(result);
+	}
+	return r;
+}
+
+static int run_reload(struct netctl *c)
+{
+	json_t *rows = NULL;
+	int r = netctl_request(c, "services", json_pack("{ss}", "name", c->arg[0]), NULL, &rows);
+
+	r = r ?: reload_instances(c, json_array_get(rows, 0));
+	if (r == EXIT_OK)
+		netctl_json(c, rows);
+	json_decref(rows);
+	return r;
+}
+
+const struct netctl_command cmd_service_reload = {
+	.name = "service reload",
+	.summary = "make a service's instances reload their configuration",
+	.args = {NAME_ARG},
+	.run = run_reload,
+};

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: GPL-2.0
+/* No message shows the value of a variable, because it may be a secret. */
+#include "userland/tools/service_request.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
+#include "userland/tools/service_unit.h"
+
+#define SEE_HELP "see `netctl service add --help`"
+
+/* ---- the command line ---- */
+
+/* `text` is NAME=VALUE, or NAME for the caller's value. */
+static int set_variable(json_t *env, const char *text)
+{
+	size_t len = strcspn(text, "=");
+	_free_ char *name = must(strndup(text, len));
+	const char *value = text[len] ? text + len + 1 : getenv(name);
+
+	if (!len || strpbrk(name, " \t"))
+		return print_error(EXIT_USAGE, "use NAME=VALUE or NAME", "--env: the name is not valid");
+	if (!value)
+		return print_error(EXIT_USAGE, "export it, or use NAME=VALUE",
+				   "--env %s: the variable is not set", name);
+	json_object_set_new(env, name, json_string(value));
+	return EXIT_OK;
+}
+
+static int take_own(json_t *args, const char *option, const char *value)
+{
+	json_t *definition = json_object_get(args, "definition"), *env = json_object_get(definition, "env");
+
+	if (!strcmp(option, "env"))
+		return set_variable(env, value);
+	if (!strcmp(option, "keep-env"))
+		json_object_set_new(env, value, json_null());
+	else if (!strcmp(option, "env-file"))
+		json_array_append_new(json_object_get(definition, "env_files"), json_string(value));
+	else if (!strcmp(option, "instances"))
+		json_object_set_new(args, option, json_integer(strtoll(value, NULL, 10)));
+	else if (!strcmp(option, "node") && strcmp(value, "auto"))
+		json_object_set_new(definition, option, json_string(value));
+	else if (!strcmp(option, "unit"))
+		json_object_set_new(args, option, json_string(value));
+	else if (!value)
+		json_object_set_new(args, strcmp(option, "stopped") ? "no_wait" : option, json_true());
+	return EXIT_OK;
+}
+
+/* Parses the option at c->rest[*i], and advances *i past its value. */
+static int take_option(struct netctl *c, json_t *args, int *i)
+{
+	const char *word = c->rest[*i], *value = strchr(word, '='), *wrong = NULL;
+	const struct netctl_option *o = c->command->options;
+	size_t len = strcspn(word, "=");
+
+	while (o->name &&
+	       (strncmp(word, "--", 2) || strlen(o->name) + 2 != len || strncmp(word + 2, o->name, len - 2)))
+		o++;
+	if (!o->name) {
+		if (!netctl_common_option(c, word))
+			json_array_append_new(json_object_get(json_object_get(args, "definition"), "options"),
+					      json_string(word));
+		return EXIT_OK;
+	}
+	if (o->kind == VALUE_NONE)
+		return value ? print_error(EXIT_USAGE, SEE_HELP, "--%s takes no value", o->name)
+			     : take_own(args, o->name, NULL);
+	value = value ? value + 1 : c->rest[++*i];
+	if (!value || !strcmp(value, "--"))
+		return print_error(EXIT_USAGE, SEE_HELP, "a value is missing after --%s", o->name);
+	wrong = netctl_validate_value(o->kind, o->choices, value);
+	return wrong ? print_error(EXIT_USAGE, wrong, "--%s: bad value", o->name)
+		     : take_own(args, o->name, value);
+}
+
+static bool is_utf8(const char *text)
+{
+	json_t *string = json_string(text);
+
+	json_decref(string);
+	return string != NULL;
+}
+
+int service_request_parse(struct netctl *c, json_t *args)
+{
+	json_t *definition = json_pack("{s[] s[] s{} s[]}", "options", "command", "env", "env_files");
+	int i, r = EXIT_OK;
+
+	json_object_set_new(args, "definition", definition);
+	json_object_set_new(args, "instances", json_integer(1));
+	json_object_set_new(args, "name", json_string(c->arg[0]));
+	for (i = 0; i < NETCTL_OPTIONS; i++)
+		if (c->option[i])
+			return print_error(EXIT_USAGE, "put the options after the name",
+					   "service add: --%s precedes the name",
+					   c->command->options[i].name);
+	for (i = -1; i < c->n_rest; i++)
+		if (!is_utf8(i < 0 ? c->arg[0] : c->rest[i]))
+			return print_error(EXIT_USAGE, "use UTF-8",
+					   "service add: an argument is not valid UTF-8");
+	for (i = 0; r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--"); i++)
+		r = take_option(c, args, &i);
+	while (++i < c->n_rest)
+		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
+	return r;
+}
+
+/* ---- ssi-run's check ---- */
+
+/* Returns the wait status, or -errno. */
+static int run_describe(const char *name, int definition, int out, int messages)
+{
+	char *argv[] = {(char *)"ssi-run", (char *)SERVICE_DESCRIBE_OPTION, (char *)name, NULL};
+	posix_spawn_file_actions_t actions;
+	int err, status;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+	posix_spawn_file_actions_adddup2(&actions, messages, STDERR_FILENO);
+	posix_spawn_file_actions_adddup2(&actions, definition, SERVICE_DESCRIBE_FD);
+	err = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return err ? -err : waitpid(pid, &status, 0) < 0 ? -errno : status;
+}
+
+/* Sets *description to a new reference. */
+static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
+{
+	_close_ int in = memfd_create("definition", MFD_CLOEXEC), out = memfd_create("out", MFD_CLOEXEC);
+	_close_ int messages = memfd_create("messages", MFD_CLOEXEC);
+	char text[4096] = "";
+	int status = json_dumpfd(definition, in, 0) || lseek(in, 0, SEEK_SET)
+			     ? -errno
+			     : run_describe(name, in, out, messages);
+
+	if (status < 0 || pread(messages, text, sizeof(text) - 1, 0) < 0)
+		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
+				   strerror(status < 0 ? -status : errno));
+	lseek(out, 0, SEEK_SET);
+	*description = status ? NULL : json_loadfd(out, 0, NULL);
+	if (!*description)
+		return print_error(EXIT_USAGE, NULL, "service %s: %s", name,
+				   *text ? service_failure(text)
+					 : "--help and --version are not options of a service");
+	if (!c->json && !c->take_args)
+		fputs(text, stderr);
+	return EXIT_OK;
+}
+
+/* ---- the environment ---- */
+
+/* As with ssi-run, --env takes precedence over --env-file. */
+static int complete_environment(json_t *definition, json_t *from_files, json_t *old)
+{
+	json_t *env = json_object_get(definition, "env"), *all = json_object(), *value;
+	const char *name;
+	int r = EXIT_OK;
+
+	for (size_t i = 0; i < json_array_size(from_files); i++)
+		set_variable(all, json_string_value(json_array_get(from_files, i)));
+	json_object_foreach(env, name, value)
+	{
+		const char *text = json_string_value(value) ?: field_string(json_object_get(old, "env"), name) ?: getenv(name);
+
+		if (r == EXIT_OK && (!text || json_object_set_new(all, name, json_string(text)) < 0))
+			r = print_error(EXIT_USAGE,
+					"export the variable, or use a file from `netctl export --secrets`",
+					"--keep-env %s: the service has no such variable yet", name);
+	}
+	json_object_set_new(definition, "env", all);
+	return r;
+}
+
+int service_request_complete(struct netctl *c, json_t *args, json_t *old)
+{
+	json_t *definition = json_object_get(args, "definition"), *description = NULL;
+	const char *unit = field_string(args, "unit"), *name = field_text(args, "name");
+	int r = unit ? service_unit_read(c, unit, definition) : EXIT_OK;
+
+	r = r ?: describe(c, name, definition, &description);
+	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
+	if (r == EXIT_OK) {
+		json_object_del(definition, "env_files");
+		json_object_set(definition, "data", json_object_get(description, "data"));
+		json_object_set(args, "rules", json_object_get(description, "rules"));
+		json_object_set(args, "share", json_object_get(description, "share"));
+	}
+	if (r == EXIT_OK && unit)
+		r = service_unit_take(c, name, definition,
+				      field_text(json_object_get(args, "rules"), "nodes"));
+	json_decref(description);
+	return r;
+}

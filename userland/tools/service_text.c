@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/tools/service_text.h"
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/tools/words.h"
+
+static void add_pair(json_t *words, const char *option, json_t *value)
+{
+	json_array_append_new(words, json_string(option));
+	json_array_append_new(words, value);
+}
+
+/* Appends the options that netctl itself interprets, except for the environment. */
+static void add_own_options(json_t *words, json_t *definition)
+{
+	json_t *unit = json_object_get(definition, "unit");
+
+	if (unit)
+		add_pair(words, "--unit", json_string(field_text(unit, "name")));
+	if (field_int(definition, "instances") > 1)
+		add_pair(words, "--instances", json_sprintf("%d", (int)field_int(definition, "instances")));
+	if (field_string(definition, "node"))
+		add_pair(words, "--node", json_string(field_text(definition, "node")));
+}
+
+json_t *service_words(json_t *row)
+{
+	json_t *definition = json_object_get(row, "definition"),
+	       *command = json_object_get(definition, "command");
+	json_t *words = json_pack("[s s s]", "service", "add", field_text(row, "service")), *value;
+	const char *name;
+
+	if (!field_int(row, "wanted"))
+		json_array_append_new(words, json_string("--stopped"));
+	add_own_options(words, definition);
+	json_array_extend(words, json_object_get(definition, "options"));
+	json_object_foreach(json_object_get(definition, "env"), name, value)
+	{
+		if (json_is_string(value))
+			add_pair(words, "--env", json_sprintf("%s=%s", name, json_string_value(value)));
+		else
+			add_pair(words, "--keep-env", json_string(name));
+	}
+	if (json_array_size(command)) {
+		json_array_append_new(words, json_string("--"));
+		json_array_extend(words, command);
+	}
+	return words;
+}
+
+/* ---- lines ---- */
+
+/* Continues the last line with the word, or starts a new one. */
+static void add_word(json_t *lines, const char *indent, const char *word, bool first)
+{
+	_free_ char *quoted = must(words_quote(word));
+	size_t last = json_array_size(lines) - 1;
+
+	if (first)
+		json_array_append_new(lines, json_sprintf("%s%s", indent, quoted));
+	else
+		json_array_set_new(lines, last,
+				   json_sprintf("%s %s", json_string_value(json_array_get(lines, last)),
+						quoted));
+}
+
+static void add_option_lines(json_t *lines, const char *indent, json_t *options)
+{
+	for (size_t i = 0; i < json_array_size(options); i++) {
+		const char *word = json_string_value(json_array_get(options, i)) ?: "";
+
+		add_word(lines, indent, word, !i || !strncmp(word, "--", 2));
+	}
+}
+
+static void add_layer(json_t *lines, const char *indent, json_t *layer, bool values)
+{
+	json_t *command = json_object_get(layer, "command"), *value;
+	const char *name;
+
+	add_option_lines(lines, indent, json_object_get(layer, "options"));
+	json_object_foreach(json_object_get(layer, "env"), name, value)
+	{
+		json_t *shown = values && json_is_string(value)
+					? json_sprintf("%s=%s", name, json_string_value(value))
+					: json_string(name);
+
+		add_word(lines, indent, "--env", true);
+		add_word(lines, indent, json_string_value(shown) ?: "", false);
+		json_decref(shown);
+	}
+	if (json_array_size(command))
+		add_word(lines, indent, "--", true);
+	for (size_t i = 0; i < json_array_size(command); i++)
+		add_word(lines, indent, json_string_value(json_array_get(command, i)) ?: "", false);
+}
+
+static json_t *lines_of(json_t *definition, bool values)
+{
+	json_t *lines = json_array(), *own = json_array();
+
+	add_own_options(own, definition);
+	add_option_lines(lines, "", own);
+	json_decref(own);
+	add_layer(lines, "", definition, values);
+	add_layer(lines, "from the unit: ", json_object_get(definition, "unit"), values);
+	return lines;
+}
+
+json_t *service_lines(json_t *definition)
+{
+	return lines_of(definition, true);
+}
+
+/* Appends the lines of `a` that `b` lacks. Values are compared, but not shown. */
+static void add_missing(json_t *difference, char sign, json_t *a, json_t *b)
+{
+	json_t *shown = lines_of(a, false), *full = lines_of(a, true), *line;
+	json_t *other = json_pack("{so}", "lines", lines_of(b, true));
+	size_t i;
+
+	json_array_foreach(full, i, line)
+	{
+		if (!field_contains(other, "lines", json_string_value(line)))
+			json_array_append_new(difference,
+					      json_sprintf("%c %s", sign,
+							   json_string_value(json_array_get(shown, i))));
+	}
+	json_decref(shown);
+	json_decref(full);
+	json_decref(other);
+}
+
+json_t *service_difference(json_t *from, json_t *to)
+{
+	json_t *difference = json_array();
+
+	add_missing(difference, '-', from, to);
+	add_missing(difference, '+', to, from);
+	return difference;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Shows the definition of a service (lib/proto/service.h) as netd returns it: with the field "instances", and
+ * with null for the hidden values of the environment. The functions return new arrays of strings.
+ */
+#ifndef SSI_SERVICE_TEXT_H
+#define SSI_SERVICE_TEXT_H
+
+#include <jansson.h>
+
+/* Returns the arguments of the `netctl service add` that recreates a row of the command `services`. */
+json_t *service_words(json_t *row);
+/* Returns one line for each option and variable, and for the command. */
+json_t *service_lines(json_t *definition);
+/* Returns the lines that differ, with the prefix "- " or "+ ". They never show the value of a variable. */
+json_t *service_difference(json_t *from, json_t *to);
+
+#endif

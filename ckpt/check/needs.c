@@ -731,25 +731,21 @@ static void drop_watched_duplicates(json_t *files)
 
 static bool is_closed_file(const char *name, json_t *file)
 {
-	(void)file;
 	return *name == '+';
 }
 
 static bool has_locks(const char *name, json_t *file)
 {
-	(void)name;
 	return json_object_get(file, "locks");
 }
 
 static bool is_runtime_file(const char *name, json_t *file)
 {
-	(void)name;
 	return json_object_get(file, "made");
 }
 
 static bool is_socket(const char *name, json_t *file)
 {
-	(void)file;
 	return *name == '=';
 }
 

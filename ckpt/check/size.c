@@ -18,7 +18,6 @@ static struct size {
 
 static void count_connection(void *arg, const struct open_socket *s)
 {
-	(void)arg;
 	if (s->protocol != IPPROTO_TCP || s->state != TCP_ESTABLISHED)
 		return;
 	size.connections++;

@@ -117,7 +117,6 @@ void ckpt_polls_patch(const char *images)
 
 void ckpt_polls_patch(const char *images)
 {
-	(void)images;
 }
 
 #endif

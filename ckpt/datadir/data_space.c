@@ -68,7 +68,6 @@ static struct {
 
 static int put_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-	(void)at;
 	if (type == FTW_F && S_ISREG(st->st_mode))
 		data_space_put(&walk.space, path + walk.prefix, (uint64_t)st->st_size,
 			       (uint64_t)st->st_blocks * S_BLKSIZE);

@@ -14,7 +14,6 @@ static enum entry_field drop_ports(void *arg, struct rpc_reader entry, FILE *out
 {
 	struct rpc_reader sock = criu_field(entry, ENTRY_INET).bytes;
 
-	(void)arg;
 	if (criu_field(sock, INET_STATE).value != TCP_CLOSE ||
 	    criu_field(sock, INET_PROTOCOL).value != IPPROTO_TCP || !criu_field(sock, INET_PEER_PORT).value)
 		return ENTRY_NONE;

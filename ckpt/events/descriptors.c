@@ -161,7 +161,6 @@ static bool patch_eventfd(json_t *saved, struct rpc_reader entry, FILE *out)
 
 static bool may_need_saving(void *saved, struct rpc_reader entry)
 {
-	(void)saved;
 	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
 	       follows_wall_clock(part(entry, ENTRY_TIMER)) || epoll_has_edges(part(entry, ENTRY_EPOLL));
 }

@@ -58,7 +58,6 @@ void ckpt_events_before_round(void)
 
 static void expect_descriptor(void *arg, const struct ckpt_fd *f)
 {
-	(void)arg;
 	pty_data_expect(f);
 }
 
@@ -96,7 +95,6 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 
 static void find_external(void *arg, const struct ckpt_fd *f)
 {
-	(void)arg;
 	mqueues_find(f, external);
 	proc_files_save(f, external, saved);
 }

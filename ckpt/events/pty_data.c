@@ -274,7 +274,6 @@ static void note_end(void *arg, const struct ckpt_fd *f)
 	struct end e = {f->pid, f->fd, 0, minor(f->st.st_rdev), f->st.st_rdev == PTMX};
 	_close_ int fd = -1;
 
-	(void)arg;
 	if (!S_ISCHR(f->st.st_mode) || (!e.master && major(f->st.st_rdev) != SLAVE_MAJOR))
 		return;
 	fd = fds_get(f);

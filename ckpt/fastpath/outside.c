@@ -163,7 +163,6 @@ static int each_socket(const struct fastpath_image *im, const pid_t *pids,
 
 static int silence_socket(int fd, const struct tcp_export_state *s)
 {
-	(void)s;
 	return repair_begin(fd);
 }
 

@@ -286,7 +286,6 @@ static bool all_processes_installed(void)
 
 static int release(struct builder *b, int fd, const struct fastpath_connection *c)
 {
-	(void)b;
 	if (connections == CKPT_TCP_IMAGES)
 		repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))

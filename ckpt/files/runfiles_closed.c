@@ -135,8 +135,6 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 
 static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
 {
-	(void)fd;
-	(void)in;
 	if (!S_ISREG(f->st.st_mode))
 		return NULL;
 	b->bytes += f->st.st_size;

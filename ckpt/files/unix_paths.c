@@ -159,7 +159,6 @@ static int release_path(const struct place *p, char *error)
 {
 	struct stat st;
 
-	(void)error;
 	if (fstatat(p->above, p->last, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISSOCK(st.st_mode) &&
 	    (st.st_uid == p->owner || st.st_uid == 0) && !unix_name_taken(p->above, p->last))
 		remove_stale(p, &st);

@@ -190,7 +190,6 @@ static unsigned int flags_early(const struct pagemap_run *r)
 
 static unsigned int flags_all(const struct pagemap_run *r)
 {
-	(void)r;
 	return PAGEMAP_PRESENT;
 }
 
@@ -316,7 +315,6 @@ static int save_runs(void *arg, int dir, int pid)
 	struct pagemap m;
 	int err = pagemap_read(&m, dir, pid);
 
-	(void)arg;
 	if (err)
 		return err;
 	err = pagemap_save(&m, dir, PAGEMAP_RUNS, pid);
@@ -336,7 +334,6 @@ static int write_flat(void *arg, int dir, int pid)
 	struct pagemap m;
 	int err = pagemap_read(&m, dir, pid);
 
-	(void)arg;
 	if (err)
 		return err;
 	err = pagemap_write(&m, dir, pid, flags_all);

@@ -84,7 +84,6 @@ static int patch_mm_image(void *arg, int dir, int pid)
 	FILE *to;
 	int err;
 
-	(void)arg;
 	snprintf(name, sizeof(name), "mm-%d.img", pid);
 	err = criu_image_only(dir, name, CRIU_IMAGE_MM, &data, &mm);
 	if (err)

@@ -245,12 +245,10 @@ void blocked_call_resume(pid_t tid)
 
 void blocked_call_note(pid_t tid)
 {
-	(void)tid;
 }
 
 void blocked_call_resume(pid_t tid)
 {
-	(void)tid;
 }
 
 #endif

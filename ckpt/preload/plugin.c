@@ -92,14 +92,11 @@ static int restore_socket(int inode)
 
 static int begin(int stage)
 {
-	(void)stage;
 	return 0;
 }
 
 static void end(int stage, int result)
 {
-	(void)stage;
-	(void)result;
 }
 
 EXPORTED struct {

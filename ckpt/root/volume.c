@@ -38,9 +38,6 @@ static int each_entry(int at, const char *name, int (*fn)(int dir, const char *n
 
 static int is_entry(int dir, const char *name, void *arg)
 {
-	(void)dir;
-	(void)name;
-	(void)arg;
 	return 1;
 }
 

@@ -71,7 +71,6 @@ static void collect(void *arg, const struct ckpt_fd *f)
 	unsigned int device;
 	char name[32];
 
-	(void)arg;
 	if (strcmp(f->link, "anon_inode:inotify") != 0 && strcmp(f->link, "anon_inode:[fanotify]") != 0)
 		return;
 	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
@@ -91,7 +90,6 @@ static int visit(const char *path, const struct stat *st, int type, struct FTW *
 {
 	char key[32], full[PATH_MAX];
 
-	(void)at;
 	snprintf(key, sizeof(key), "%x:%llx", device_of(st), (unsigned long long)st->st_ino);
 	if (type == FTW_NS || json_object_del(search.inodes, key) < 0)
 		return 0;

@@ -209,7 +209,6 @@ static int disconnect_record(void *arg, const struct queued *q, const uint8_t *d
 	struct caller c = {.q = *q, .fd = -1};
 	struct ckpt_inner *inner = arg;
 
-	(void)data;
 	open_each(inner->open, match_client, &c);
 	c.err = c.fd < 0 ? create_substitute(&c) : read_rest(&c);
 	if (!c.err) {
@@ -228,7 +227,6 @@ static int reconnect_record(void *arg, const struct queued *q, const uint8_t *da
 	struct ckpt_inner *inner = arg;
 	struct caller *c = &inner->caller[inner->next++];
 
-	(void)q;
 	return c->err ?: connect_client(c) ?: resend_data(c, data);
 }
 

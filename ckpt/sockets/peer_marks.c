@@ -234,7 +234,6 @@ static void put_mark(void *planning, struct rpc_reader all, struct rpc_reader en
 	const struct sock *s = find(p, criu_field(entry, UNIX_INODE).value);
 	const struct peer_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
 
-	(void)all;
 	if (!job)
 		return;
 	rpc_put_int(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE, (uint64_t)s->mark);

@@ -155,7 +155,6 @@ static void repair_off(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
-	(void)arg;
 	if (fd < 0 || !repair_is_on(fd))
 		return;
 	repair_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
@@ -172,7 +171,6 @@ static void repair_on(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
-	(void)arg;
 	repair_begin(fd);
 }
 

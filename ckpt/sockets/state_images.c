@@ -130,7 +130,6 @@ static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader
 /* A failed connection no longer holds its port, which need not be available on this node. */
 static void patch_failed(void *all, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
 {
-	(void)entries;
 	if (!patch_of(all, sock))
 		return;
 	rpc_put_int(more, INET_PORT, 0);

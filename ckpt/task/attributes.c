@@ -72,7 +72,6 @@ static long set_dump_filter(struct remote *r, const struct task_thread *was, __u
 	_close_ int fd = -1;
 	char path[64];
 
-	(void)was;
 	snprintf(path, sizeof(path), "/proc/%d/coredump_filter", r->tid);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	return fd < 0 || dprintf(fd, "%#llx", value) < 0 ? -errno : 0;
@@ -84,7 +83,6 @@ static long set_pkeys(struct remote *r, const struct task_thread *was, __u64 val
 	long key = remote_keep_extended(r);
 	__u64 unused = 0;
 
-	(void)was;
 	while (key >= 0 && key < 63 && value >> (key + 1) && (key = remote_call(r, SYS_pkey_alloc, 0)) >= 0)
 		unused |= ~value & 1ULL << key;
 	for (unsigned long i = 0; unused; i++, unused >>= 1)

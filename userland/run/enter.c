@@ -139,7 +139,6 @@ static int session_main(const char *blob, const int *fds, int n)
 			    .terminal = field_string(request, "term")};
 	sigset_t all;
 
-	(void)n;
 	setsid();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	sigfillset(&all);

@@ -134,7 +134,6 @@ static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 	json_t *error = NULL;
 	int err;
 
-	(void)fd;
 	for (int i = 0; i < TRIES; i++) {
 		json_decref(error);
 		if (i)

@@ -293,7 +293,6 @@ static void on_stream(struct watch *w, short revents)
 	unsigned char c;
 	ssize_t n = 0;
 
-	(void)revents;
 	if (submit.state == SUBMIT_SENDS) {
 		send_request(w->fd);
 		return;
@@ -368,7 +367,6 @@ void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_int_t ticket = field_int(args, "ticket");
 
-	(void)fd;
 	supervisor_ok(rq, NULL);
 	if (submit.state == SUBMIT_QUEUED && ticket > submit.ticket) {
 		submit.ticket = ticket;

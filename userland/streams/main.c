@@ -107,7 +107,6 @@ static void client_ready(void *of, uint32_t events)
 {
 	struct client *c = of;
 
-	(void)events;
 	loop_unwatch(&c->watch);
 	requests_take(c->watch.fd);
 	free(c);
@@ -119,8 +118,6 @@ static void accept_client(void *of, uint32_t events)
 	int fd = accept4(listener.fd, NULL, NULL, SOCK_CLOEXEC);
 	struct client *c = fd >= 0 && clients < CLIENTS ? calloc(1, sizeof(*c)) : NULL;
 
-	(void)of;
-	(void)events;
 	used_ms = loop_now();
 	if (c) {
 		c->watch = (struct watch){.fd = fd, .ready = client_ready, .of = c};

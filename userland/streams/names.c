@@ -51,8 +51,6 @@ static uint64_t hash_sockets(uint32_t states)
 
 static bool exclude_none(const void *arg, ino_t inode)
 {
-	(void)arg;
-	(void)inode;
 	return false;
 }
 

@@ -150,7 +150,6 @@ static void on_location_reply(void *ask, uint32_t events)
 	int none = -1;
 	enum ask_answer is = ask_ready(a, loop_now(), &none);
 
-	(void)events;
 	if (is == ASK_WAITS)
 		return;
 	memcpy(app, a->is.app, sizeof(app)); /* copy first, because the query is freed below */
@@ -167,7 +166,6 @@ static void on_supervisor_exit(void *supervisor, uint32_t events)
 {
 	struct ask_for place = {.kind = ASK_PLACE};
 
-	(void)events;
 	memcpy(place.app, ((struct supervisor *)supervisor)->app, sizeof(place.app));
 	supervisor_forget(place.app);
 	ask_begin(&place, on_location_reply);

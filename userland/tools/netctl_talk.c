@@ -47,7 +47,6 @@ static void write_stderr(const char *line)
 
 static void on_slow_alarm(int sig)
 {
-	(void)sig;
 	write_stderr(slow_text);
 }
 

@@ -58,7 +58,6 @@ static void on_signal(int sig)
 /* On SIGTSTP, restore the terminal for the shell, and set it up again after resuming. */
 static void on_stop(int sig)
 {
-	(void)sig;
 	top_screen_close();
 	raise(SIGSTOP);
 	enter();

@@ -130,7 +130,6 @@ static bool process_uses(void *search, pid_t unused, int pid)
 	char link[LINK_SIZE], cwd[PATH_MAX];
 	struct search *s = search;
 
-	(void)unused;
 	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
 	if (read_path(link, cwd) && is_inside(s, pid, cwd))
 		snprintf(s->user->reason, sizeof(s->user->reason),
@@ -197,7 +196,6 @@ static bool add_group(void *marks, pid_t pid, int fd)
 
 static bool add_process(void *marks, pid_t unused, int pid)
 {
-	(void)unused;
 	return any_fd(pid, add_group, marks);
 }
 

@@ -130,7 +130,6 @@ static void sweep_one(char *dir, void *arg)
 	char garbage[PATH_MAX];
 	int lock;
 
-	(void)arg;
 	if (strstr(dir, "/" GARBAGE)) {
 		remove_tree(dir);
 		return;

@@ -58,8 +58,6 @@ static int find_secret(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSIO
 {
 	const struct tls *t = SSL_get_app_data(ssl);
 
-	(void)id;
-	(void)len;
 	*session = tls_session(ssl, t->secret);
 	return *session != NULL;
 }
@@ -69,7 +67,6 @@ static int use_secret(SSL *ssl, const EVP_MD *md, const unsigned char **id, size
 {
 	const struct tls *t = SSL_get_app_data(ssl);
 
-	(void)md;
 	*id = (const unsigned char *)t->identity;
 	*len = strlen(t->identity);
 	return find_secret(ssl, *id, *len, session);

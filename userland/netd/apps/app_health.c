@@ -82,8 +82,6 @@ static int fill_health_update(void *arg, struct kddm_batch *b)
 
 static void on_health_written(void *arg, int status, uint64_t index)
 {
-	(void)status;
-	(void)index;
 	free(arg);
 }
 

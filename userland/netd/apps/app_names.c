@@ -40,8 +40,6 @@ static bool run_is_current(const struct app_run *l, struct app_value *v, const s
 
 static void on_run_written(void *arg, int status, uint64_t index)
 {
-	(void)status;
-	(void)index;
 	free(arg);
 }
 

@@ -74,7 +74,6 @@ static void freeze_written(void *arg, int status, uint64_t index)
 {
 	struct freeze *f = arg;
 
-	(void)index;
 	if (status == 0)
 		freeze_end(f, freeze_answer(f->netd, f->app, is_paused(freeze_supervisor(f)), true));
 	else if (status == -ESRCH)
@@ -116,7 +115,6 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct freeze *f = arg;
 
-	(void)ok;
 	if (status < 0)
 		freeze_end(f, answer_error(NULL, "the supervisor does not respond: %s",
 					   answer_why(status, NULL)));
@@ -152,7 +150,6 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	json_t *refused;
 	int frozen = 0;
 
-	(void)from;
 	if (json_unpack(request, "{ss sb}", "app", &app, "frozen", &frozen) < 0 ||
 	    strlen(app) >= APP_NAME_MAX) {
 		peer_call_answer(call, answer_error(NULL, "malformed request"));

@@ -105,7 +105,6 @@ static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
-	(void)status;
 	json_decref(known.apps);
 	known.apps = json_incref(l->apps);
 	known.at_ms = uv_now(l->netd->loop);
@@ -124,8 +123,6 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	struct app_value v;
 	struct look *l;
 
-	(void)from;
-	(void)request;
 	if (is_known) {
 		peer_call_answer(call, json_incref(known.apps));
 		return;

@@ -254,10 +254,6 @@ void supervisor_signal(struct supervisor *k, int sig)
 
 void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error)
 {
-	(void)arg;
-	(void)status;
-	(void)ok;
-	(void)error;
 }
 
 static void supervisor_answer(struct supervisor *k, json_t *line)
@@ -352,7 +348,6 @@ static void supervisor_readable(uv_poll_t *poll, int status, int events)
 	json_t *line;
 	int r = 0;
 
-	(void)events;
 	while (n > 0 && (r = jsonline_next(&k->line, &line)) > 0) {
 		r = supervisor_line(k, line);
 		json_decref(line);
@@ -422,7 +417,6 @@ static void dir_changed(uv_fs_event_t *h, const char *file, int events, int stat
 {
 	struct supervisors *ks = h->data;
 
-	(void)events;
 	if (status == 0 && file && *file != '.' && strlen(file) <= APP_NAME_MAX)
 		supervisors_connect(ks, file);
 }

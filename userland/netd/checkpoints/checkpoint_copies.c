@@ -54,7 +54,6 @@ static bool on_files_scanned(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
-	(void)answer;
 	json_object_update(json_object_get(c->checked, "files"), c->contents);
 	return true;
 }
@@ -90,7 +89,6 @@ static bool on_files_copied(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
-	(void)answer;
 	json_object_set(c->about, "program", c->copies);
 	return true;
 }

@@ -110,8 +110,6 @@ static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_
 {
 	struct checkpoint *c = arg;
 
-	(void)status;
-	(void)error;
 	loss_report(c->app, "clients whose connections are reset must connect again",
 		    "not all nodes confirmed that they keep the application's connections");
 	return STEP_CONTINUES;

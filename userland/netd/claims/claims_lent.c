@@ -211,7 +211,6 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	int proto = 0, first = 0, last = 0;
 	struct give *g;
 
-	(void)from;
 	json_unpack(request, "{si,si}", "proto", &proto, "port", &first);
 	if (json_unpack(request, "{si}", "last", &last))
 		last = first;

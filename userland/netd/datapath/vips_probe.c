@@ -71,8 +71,6 @@ static void probe_readable(uv_poll_t *poll, int status, int events)
 	const uint8_t *mac;
 	ssize_t n;
 
-	(void)status;
-	(void)events;
 	while ((n = recv(p->fd, data, sizeof(data), MSG_DONTWAIT)) >= 0) {
 		mac = vips_frame_owner(data, n, &p->addr);
 		if (!mac || !memcmp(mac, p->own, sizeof(p->own)))

@@ -239,9 +239,6 @@ struct member_cluster {
 };
 void member_cluster(struct member *m, struct member_cluster *out);
 
-/* Call when the MAC or the addresses of the cluster interface become known or change. */
-void member_set_link(struct member *m, const uint8_t mac[6]);
-
 /* ---- replicated settings: the `conf` table ---- */
 /* Keys and values are strings. member_setting() enumerates the settings that administrators may change. */
 struct member_setting {

@@ -60,7 +60,7 @@ struct member_clones {
 
 int member_clone_new(struct member *m)
 {
-	struct member_clones *t = m->twins = member_part(sizeof(*t));
+	struct member_clones *t = m->twins = must(calloc(1, sizeof(*t)));
 
 	return getrandom(&t->instance, sizeof(t->instance), 0) == sizeof(t->instance) ? 0 : -EIO;
 }
@@ -103,9 +103,7 @@ static struct twin *twin_of(struct member *m, uint64_t raft_id)
 		*at = t->next; /* the Raft ID is no longer in use */
 		free(t);
 	}
-	t = calloc(1, sizeof(*t));
-	if (!t)
-		abort();
+	t = must(calloc(1, sizeof(*t)));
 	t->m = m;
 	t->raft_id = raft_id;
 	*at = t;
@@ -157,7 +155,6 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 	const struct node_info *info = nodes_by_raft_id(t->m->nodes, t->raft_id);
 	uint64_t there = status ? 0 : member_hex_field(reply, "instance");
 
-	(void)fd;
 	t->dialing = NULL;
 	if (!info)
 		return;

@@ -18,7 +18,6 @@
 
 static bool conf_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	(void)key;
 	return key_len < CONF_KEY_SIZE && value_len < CONF_VALUE_SIZE && !memchr(value, 0, value_len);
 }
 
@@ -200,7 +199,7 @@ struct member_former_lease {
 
 void member_conf_new(struct member *m)
 {
-	m->former_lease = member_part(sizeof(*m->former_lease));
+	m->former_lease = must(calloc(1, sizeof(*m->former_lease)));
 	kddm_set_register(m->kddm, &conf_type, &m->conf);
 }
 
@@ -250,7 +249,6 @@ static void change_done(void *arg, int status, uint64_t index)
 {
 	struct conf_change *c = arg;
 
-	(void)index;
 	if (!status)
 		c->done(c->arg, NULL);
 	else
@@ -274,7 +272,7 @@ void member_conf_set(struct member *m, const char *key, const char *value, membe
 		member_fail(done, arg, 2, "see netctl(8), set", "invalid setting name or value");
 		return;
 	}
-	c = member_part(sizeof(*c));
+	c = must(calloc(1, sizeof(*c)));
 	*c = (struct conf_change){.m = m, .done = done, .arg = arg};
 	snprintf(c->key, sizeof(c->key), "%s", key);
 	snprintf(c->value, sizeof(c->value), "%s", value);

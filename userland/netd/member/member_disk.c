@@ -383,9 +383,6 @@ static void check_commit_stall(struct member *m, uint64_t now)
 
 static void on_forgot_reply(void *arg, int status, json_t *answer)
 {
-	(void)arg;
-	(void)status;
-	(void)answer;
 }
 
 /*
@@ -425,7 +422,7 @@ static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer
 
 void member_disk_new(struct member *m)
 {
-	m->disk = member_part(sizeof(*m->disk));
+	m->disk = must(calloc(1, sizeof(*m->disk)));
 	m->disk->first_ms = m->params.log_failed_ms;
 	m->disk->failed_ms = member_now_ms();
 	peer_handle(m->peers, "member.forgot", handle_forgot, m);

@@ -120,7 +120,6 @@ void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *d
 
 static void mark_cleared(void *arg, const struct member_error *error)
 {
-	(void)arg;
 	if (error)
 		log_warn(
 			"cannot clear the drain flag of a node that left, so it may still be drained when it "

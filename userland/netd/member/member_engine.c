@@ -49,7 +49,6 @@ void member_engine_found(struct member *m)
 
 static uint64_t env_now(void *arg)
 {
-	(void)arg;
 	return member_now_ms();
 }
 
@@ -340,7 +339,7 @@ void member_leave_now(struct member *m)
 
 void member_engine_new(struct member *m)
 {
-	m->parts = member_part(sizeof(*m->parts));
+	m->parts = must(calloc(1, sizeof(*m->parts)));
 	m->kddm = kddm_new(&env, m);
 	m->nodes = kddm_nodes(m->kddm);
 }

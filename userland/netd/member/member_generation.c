@@ -45,7 +45,7 @@ struct member_generations {
 
 void member_generation_new(struct member *m)
 {
-	m->generations = member_part(sizeof(*m->generations));
+	m->generations = must(calloc(1, sizeof(*m->generations)));
 }
 
 /* ---- lineages ---- */
@@ -194,7 +194,6 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
 
-	(void)fd;
 	m->generations->other.dialing = false;
 	if (status == -EREMOTEIO)
 		member_generation_refused(m, reply);

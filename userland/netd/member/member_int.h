@@ -52,6 +52,7 @@
 #include "member_life.h"
 #include "member_no_vote.h"
 #include "member_version.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/peers/keys.h"
 #include "userland/netd/peers/peer_int.h"
 #include "userland/netd/peers/secure.h"
@@ -145,16 +146,6 @@ static inline uint64_t member_now_ms(void)
 	return member_now_ns() / 1000000u;
 }
 uint64_t member_unix_ms(void);
-/* Allocate zeroed memory; aborts on failure. */
-static inline void *member_part(size_t size)
-{
-	void *part = calloc(1, size);
-
-	if (!part)
-		abort();
-	return part;
-}
-
 /* member_engine.c */
 void member_engine_new(struct member *m);
 enum member_engine member_engine(const struct member *m);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -43,9 +44,7 @@ struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned
 			    "another init, join or leave is in progress");
 		return NULL;
 	}
-	j = calloc(1, sizeof(*j));
-	if (!j)
-		abort();
+	j = must(calloc(1, sizeof(*j)));
 	j->kind = kind;
 	j->done = done;
 	j->arg = arg;
@@ -157,7 +156,7 @@ static void set_nodes_min(struct member *m, unsigned int number)
 
 	if (!number)
 		return;
-	n = member_part(sizeof(*n));
+	n = must(calloc(1, sizeof(*n)));
 	n->m = m;
 	snprintf(n->text, sizeof(n->text), "%u", number);
 	kddm_write_begin(m->kddm, &write, n);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "member_job.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -193,10 +194,8 @@ static void on_query_closed(void *arg)
 static void on_query(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
-	struct enter_later *e = calloc(1, sizeof(*e));
+	struct enter_later *e = must(calloc(1, sizeof(*e)));
 
-	if (!e)
-		abort();
 	if (fd >= 0)
 		close(fd);
 	e->m = m;
@@ -207,9 +206,6 @@ static void on_query(void *arg, int status, json_t *reply, int fd)
 
 static void unexpected_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
-	(void)arg;
-	(void)identity;
-	(void)hello;
 	secure_refuse(c, 1, "try again later", "the contacted node is not in a cluster");
 }
 
@@ -278,8 +274,6 @@ void member_hello_query(struct member *m, struct secure_conn *c, const char *ide
 	char key[2 * SECURE_KEY_BYTES + 1] = "";
 	json_t *reply;
 
-	(void)identity;
-	(void)hello;
 	if (!m->insecure)
 		member_hex(m->keys.key, sizeof(m->keys.key), key);
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
@@ -320,10 +314,8 @@ static void on_join_committed(void *arg, const struct kddm_result *result)
 /* Runs on the leader. */
 static void register_node(struct member *m, const char *text, void (*answer)(void *, json_t *), void *arg)
 {
-	struct naming *n = calloc(1, sizeof(*n));
+	struct naming *n = must(calloc(1, sizeof(*n)));
 
-	if (!n)
-		abort();
 	n->m = m;
 	n->answer = answer;
 	n->arg = arg;
@@ -380,7 +372,6 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct member *m = arg;
 
-	(void)from;
 	if (member_is_leader(m))
 		register_node(m, field_string(request, "info"), answer_call, call);
 	else

@@ -99,13 +99,11 @@ static void nodes_inserted(void *arg, const struct kddm_object *obj)
 {
 	struct member *m = arg;
 
-	(void)obj;
 	m->known->changed = true;
 }
 
 static void nodes_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	(void)old;
 	nodes_inserted(arg, obj);
 }
 
@@ -123,7 +121,7 @@ static const struct kddm_linker nodes_linker = {
 
 void member_known_new(struct member *m)
 {
-	m->known = member_part(sizeof(*m->known));
+	m->known = must(calloc(1, sizeof(*m->known)));
 	kddm_link(m->nodes, &nodes_linker, m);
 }
 

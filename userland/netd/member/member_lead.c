@@ -49,7 +49,7 @@ struct member_leadership {
 
 void member_lead_new(struct member *m)
 {
-	m->lead = member_part(sizeof(*m->lead));
+	m->lead = must(calloc(1, sizeof(*m->lead)));
 }
 
 /* ---- leadership ---- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 
 #define LEAVE_MS       20000
@@ -300,6 +301,6 @@ bool member_leave_asked(const struct member *m)
 
 void member_leave_new(struct member *m)
 {
-	m->departure = member_part(sizeof(*m->departure));
+	m->departure = must(calloc(1, sizeof(*m->departure)));
 	peer_handle(m->peers, "member.leave", handle_leave, m);
 }

@@ -153,9 +153,6 @@ static bool predates_0_2(struct member *m, json_t *hello, const char *purpose)
 
 static void answer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	(void)arg;
-	(void)from;
-	(void)request;
 	peer_call_answer(call, json_object());
 }
 
@@ -204,6 +201,6 @@ const char *member_level_failure(const struct member *m, const char **remedy)
 
 void member_level_new(struct member *m)
 {
-	m->levels = member_part(sizeof(*m->levels));
+	m->levels = must(calloc(1, sizeof(*m->levels)));
 	peer_handle(m->peers, PROBE, answer_probe, m);
 }

@@ -261,7 +261,6 @@ static void on_link(void *arg, uint32_t node, bool up)
 
 static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
-	(void)node;
 	if (field_int(reply, "code") == 4)
 		member_leave_confirmed(arg);
 	member_refused(arg, reply);
@@ -277,6 +276,6 @@ int member_link_new(struct member *m)
 				       .refused = on_refused,
 				       .arg = m};
 
-	m->links = member_part(sizeof(*m->links));
+	m->links = must(calloc(1, sizeof(*m->links)));
 	return peers_new(&p, &m->peers);
 }

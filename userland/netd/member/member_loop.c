@@ -203,7 +203,7 @@ static void on_prepare(uv_prepare_t *h)
 
 void member_loop_new(struct member *m)
 {
-	struct member_loop *l = m->loop = member_part(sizeof(*l));
+	struct member_loop *l = m->loop = must(calloc(1, sizeof(*l)));
 
 	uv_timer_init(m->params.loop, &l->tick);
 	uv_timer_init(m->params.loop, &l->gather_timer);

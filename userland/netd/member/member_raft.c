@@ -55,7 +55,7 @@ struct member_wires {
 
 void member_raft_new(struct member *m)
 {
-	m->wires = member_part(sizeof(*m->wires));
+	m->wires = must(calloc(1, sizeof(*m->wires)));
 }
 
 /* ---- links ---- */
@@ -92,8 +92,6 @@ static void link_end(struct raft_link *l)
 /* Links are write-only, so close a link that receives data. */
 static void link_data(void *arg, const void *data, size_t len)
 {
-	(void)data;
-	(void)len;
 	link_end(arg);
 }
 
@@ -121,7 +119,6 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	struct raft_link *l = arg;
 	const struct secure_stream stream = {.data = link_data, .closed = link_closed, .arg = l};
 
-	(void)fd;
 	if (status == -EREMOTEIO)
 		member_refused(l->m, reply);
 	if (!status)
@@ -157,9 +154,7 @@ static struct raft_link *link_get(struct member *m, uint64_t id, const char *add
 	}
 	if (l)
 		return l;
-	l = calloc(1, sizeof(*l));
-	if (!l)
-		abort();
+	l = must(calloc(1, sizeof(*l)));
 	l->m = m;
 	l->id = id;
 	snprintf(l->address, sizeof(l->address), "%s", address);
@@ -294,9 +289,7 @@ void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, con
 		secure_refuse(c, 1, "try again later", "the contacted node is not ready");
 		return;
 	}
-	s = calloc(1, sizeof(*s));
-	if (!s)
-		abort();
+	s = must(calloc(1, sizeof(*s)));
 	s->m = m;
 	s->id = id;
 	s->conn = c;

@@ -210,12 +210,10 @@ static void on_answer(void *arg, int status, json_t *answer)
 
 void member_recover(struct member *m, bool force, member_recover_fn *done, void *arg)
 {
-	struct recovery *r = calloc(1, sizeof(*r));
+	struct recovery *r = must(calloc(1, sizeof(*r)));
 	const struct kddm_object *obj;
 	json_t *request;
 
-	if (!r)
-		abort();
 	*r = (struct recovery){.m = m, .force = force, .done = done, .arg = arg, .pending = 1};
 	if (!m->raft || !m->self) {
 		fail(r, 4, "run `netctl init` or `netctl join`", "this machine has no cluster to rebuild");
@@ -254,8 +252,6 @@ static void handle_survivor(void *arg, uint32_t from, json_t *request, struct pe
 	struct member *m = arg;
 	struct copy copy = m->raft ? own_copy(m) : (struct copy){0};
 
-	(void)from;
-	(void)request;
 	peer_call_answer(call, json_pack("{sI sI sI sb}", "term", (json_int_t)copy.term, "last",
 					 (json_int_t)copy.last, "commit", (json_int_t)copy.commit, "leased",
 					 member_leased(m)));
@@ -270,7 +266,7 @@ struct member_recovery {
 
 void member_recover_new(struct member *m)
 {
-	m->recovery = member_part(sizeof(*m->recovery));
+	m->recovery = must(calloc(1, sizeof(*m->recovery)));
 	peer_handle(m->peers, "member.survivor", handle_survivor, m);
 }
 

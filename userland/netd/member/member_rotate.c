@@ -185,8 +185,6 @@ static void handle_generation(void *arg, uint32_t from, json_t *request, struct 
 {
 	struct member *m = arg;
 
-	(void)from;
-	(void)request;
 	apply_key_entry(m);
 	peer_call_answer(call, json_pack("{si}", "generation", (int)m->keys.generation));
 }
@@ -199,11 +197,9 @@ static bool lacks_key(const struct member *m, const struct node_info *info)
 
 static void ask_generation(struct member *m, uint32_t node)
 {
-	struct asked *a = calloc(1, sizeof(*a));
+	struct asked *a = must(calloc(1, sizeof(*a)));
 	json_t *request = json_object();
 
-	if (!a)
-		abort();
 	*a = (struct asked){m, node};
 	peer_call(m->peers, node, "member.key", request, ASK_MS, on_generation, a);
 	json_decref(request);
@@ -301,9 +297,7 @@ void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn 
 		member_fail(done, arg, 1, "see netd's log", "cannot generate a new key");
 		return;
 	}
-	rot = calloc(1, sizeof(*rot));
-	if (!rot)
-		abort();
+	rot = must(calloc(1, sizeof(*rot)));
 	*rot = (struct member_rotation){.m = m, .done = done, .arg = arg};
 	m->rotating->rotation = rot;
 	b = kddm_batch_new(m->kddm, false);
@@ -436,7 +430,7 @@ void member_hello_key(struct member *m, struct secure_conn *c)
 
 void member_rotate_new(struct member *m)
 {
-	m->rotating = member_part(sizeof(*m->rotating));
+	m->rotating = must(calloc(1, sizeof(*m->rotating)));
 	peer_handle(m->peers, "member.key", handle_generation, m);
 }
 

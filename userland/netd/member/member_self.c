@@ -30,7 +30,6 @@ struct member_own_life {
 	bool behind;		      /* lagging for at least BEHIND_MS */
 	bool renews;		      /* the node was renewing its lease at the last tick */
 	int serving;		      /* data path: 1 ready, 0 not ready, -1 not known yet */
-	uint8_t mac[6];
 };
 
 /* ---- incarnation and lease ---- */
@@ -120,11 +119,6 @@ void member_set_serving(struct member *m, bool serving)
 	m->own->serving = serving;
 }
 
-void member_set_link(struct member *m, const uint8_t mac[6])
-{
-	memcpy(m->own->mac, mac, sizeof(m->own->mac));
-}
-
 void member_fill_own(struct member *m, struct node_info *info)
 {
 	char host[64];
@@ -136,7 +130,6 @@ void member_fill_own(struct member *m, struct node_info *info)
 	info->joined_ms = info->changed_ms = member_unix_ms();
 	snprintf(info->name, sizeof(info->name), "%s", m->id.name);
 	snprintf(info->address, sizeof(info->address), "%s", m->id.address);
-	memcpy(info->mac, m->own->mac, sizeof(info->mac));
 	info->flags = own_flags(m);
 	snprintf(host, sizeof(host), "%s", m->id.tcp[0] == '[' ? m->id.tcp + 1 : m->id.tcp);
 	if (m->id.tcp[0] == '[') {
@@ -348,7 +341,6 @@ static bool is_already_up(struct member *m, const struct node_info *info)
 	return known && known->state == NODE_UP && known->incarnation == info->incarnation &&
 	       known->raft_id == info->raft_id && known->ipv4 == info->ipv4 &&
 	       !((known->flags ^ info->flags) & NODE_SERVES) &&
-	       !memcmp(known->mac, info->mac, sizeof(known->mac)) &&
 	       !memcmp(known->ipv6, info->ipv6, sizeof(known->ipv6));
 }
 
@@ -450,7 +442,7 @@ void member_self_watch(struct member *m)
 /* Allocate this file's state. member_new_incarnation() starts an incarnation. */
 void member_self_new(struct member *m)
 {
-	m->own = member_part(sizeof(*m->own));
+	m->own = must(calloc(1, sizeof(*m->own)));
 	m->own->serving = -1;
 	peer_handle(m->peers, "member.up", handle_up, m);
 }

@@ -20,7 +20,7 @@ struct member_ending {
 
 void member_stop_new(struct member *m)
 {
-	m->ending = member_part(sizeof(*m->ending));
+	m->ending = must(calloc(1, sizeof(*m->ending)));
 }
 
 bool member_stops(const struct member *m)

@@ -57,7 +57,6 @@ static void handle_question(void *arg, uint32_t from, json_t *request, struct pe
 	uint64_t term = m->raft ? kddm_raft_term(m->raft) : 0;
 	uint64_t ago_ms = (member_now_ns() - confirmed_before(&m->succession->confirmed, term)) / MS;
 
-	(void)from;
 	if (term != (uint64_t)field_int(request, "term"))
 		peer_call_answer(call, json_object());
 	else
@@ -118,6 +117,6 @@ void member_succession_start(struct member *m)
 
 void member_succession_new(struct member *m)
 {
-	m->succession = member_part(sizeof(*m->succession));
+	m->succession = must(calloc(1, sizeof(*m->succession)));
 	peer_handle(m->peers, "member.confirmed", handle_question, m);
 }

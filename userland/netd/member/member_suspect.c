@@ -35,7 +35,7 @@ static void on_topology(void *arg, uint32_t instance, bool there)
 
 void member_suspect_new(struct member *m)
 {
-	m->suspicion = member_part(sizeof(*m->suspicion));
+	m->suspicion = must(calloc(1, sizeof(*m->suspicion)));
 }
 
 void member_suspect_start(struct member *m)

@@ -18,7 +18,7 @@ struct member_voters {
 
 void member_voters_new(struct member *m)
 {
-	m->voters = member_part(sizeof(*m->voters));
+	m->voters = must(calloc(1, sizeof(*m->voters)));
 }
 
 void member_voters_stop(struct member *m)
@@ -82,8 +82,6 @@ static void change_configuration(struct member *m)
 
 static void on_handed_over(void *arg, int status)
 {
-	(void)arg;
-	(void)status;
 }
 
 void member_hand_over(struct member *m)

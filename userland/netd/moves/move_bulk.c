@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "move_source.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -32,8 +33,6 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct netd *n = arg;
 	int r;
 
-	(void)from;
-	(void)request;
 	if (!*own_address) {
 		peer_call_answer(call, answer_error(NULL, "it has no bulk_address"));
 		return;
@@ -145,10 +144,8 @@ static void try_path(struct opening *o)
 void move_bulk_open(struct netd *n, struct move_bulk *b, uint32_t node, const char *name, json_t *hello,
 		    peer_stream_fn *done, void *arg)
 {
-	struct opening *o = malloc(sizeof(*o));
+	struct opening *o = must(malloc(sizeof(*o)));
 
-	if (!o)
-		abort();
 	*o = (struct opening){n, b, node, name, json_incref(hello), done, arg};
 	try_path(o);
 }

@@ -40,7 +40,6 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct netd *n = arg;
 	struct move_source *s;
 
-	(void)from;
 	if (!app || strlen(app) >= APP_NAME_MAX) {
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 		return;

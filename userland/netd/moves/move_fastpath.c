@@ -110,7 +110,6 @@ static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	(void)from;
 	if (switched_off(n) || has_old_supervisor(n, field_string(request, "app")))
 		answer(call, false);
 	else if (has_passed(n))

@@ -86,7 +86,6 @@ static enum step_failure on_hold_failed(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 	struct move_value m;
 
-	(void)error;
 	if ((status != -EBUSY && status != -EEXIST && status != -ENOENT && status != -ESTALE) ||
 	    s->steps.tries >= HOLDS_MAX || !objects_move(&s->netd->sets, s->app, &m, NULL) || m.id != s->id ||
 	    m.step != MOVE_PREPARED)
@@ -117,7 +116,6 @@ static bool check_no_rival(void *arg, json_t *answer)
 	struct move_source *s = arg;
 	struct claims_conflict rival;
 
-	(void)answer;
 	if (!claims_group_conflict(s->netd->claims, s->app, s->dst, &rival))
 		return true;
 	move_source_fail(s, "%s has started to serve port %u on the target node", rival.name, rival.port);

@@ -37,9 +37,6 @@ struct drop {
 
 static int drop_one(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-	(void)st;
-	(void)type;
-	(void)at;
 	remove(path);
 	return 0;
 }
@@ -54,7 +51,6 @@ static void drop_files(uv_work_t *work)
 
 static void dropped(uv_work_t *work, int status)
 {
-	(void)status;
 	free(work->data);
 }
 

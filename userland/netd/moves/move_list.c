@@ -52,8 +52,6 @@ static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct netd *n = arg;
 	json_t *checks = json_array();
 
-	(void)from;
-	(void)request;
 	for (const struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
 		if (s->state == SOURCE_CHECKS)
 			json_array_append_new(checks, check_entry(s));
@@ -117,7 +115,6 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	json_t *request;
 
-	(void)args;
 	if (!l) {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 		return;

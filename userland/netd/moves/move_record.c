@@ -169,8 +169,6 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 
 static void removal_done(void *arg, int status, uint64_t index)
 {
-	(void)status;
-	(void)index;
 	free(arg);
 }
 

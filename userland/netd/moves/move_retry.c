@@ -146,7 +146,6 @@ enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *er
 	json_int_t code = field_int(error, "code");
 	struct move_source *s = arg;
 
-	(void)status;
 	if (code == SUPERVISOR_NOT_ALONE)
 		s->again = AGAIN_OPENED;
 	else if (code == SUPERVISOR_CALLED)

@@ -57,7 +57,6 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 /* The result does not matter: rounds_next() and the caller act on the current record. */
 static void on_progress_published(void *arg, const struct kddm_result *result)
 {
-	(void)result;
 	rounds_next(arg);
 }
 

@@ -59,8 +59,6 @@ static void on_stream_passed(void *arg, int status, json_t *ok, json_t *error)
 	struct introduction *i = arg;
 	struct app_value v;
 
-	(void)ok;
-	(void)error;
 	if (status != -ENOTCONN && apps_started_here(i->netd, i->app, &v) && v.node != i->node)
 		connect_stdio(i);
 	else
@@ -169,8 +167,6 @@ static void on_redirected(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
 
-	(void)status;
-	(void)error;
 	if (ok && app)
 		log_notice("%s: the original supervisor is gone; output now goes to the log", app);
 }
@@ -339,7 +335,6 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 	const char *app = field_string(hello, "app");
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
-	(void)from;
 	if (k)
 		supervisor_call(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS, supervisor_ignore,
 				NULL);
@@ -347,7 +342,6 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 
 static void signal_sent(void *arg, int status, json_t *answer)
 {
-	(void)arg;
 	if (status < 0 || json_object_get(answer, "error"))
 		log_warn("cannot deliver a signal to a migrated application: %s", answer_why(status, answer));
 }

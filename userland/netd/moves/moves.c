@@ -67,7 +67,6 @@ static void move_changed(void *arg, const struct kddm_object *obj)
 
 static void move_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	(void)old;
 	move_changed(arg, obj);
 }
 
@@ -389,7 +388,6 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 	struct move_run *r = calloc(1, sizeof(*r));
 	struct netd *n = arg;
 
-	(void)from;
 	if (!r) {
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;

@@ -209,7 +209,6 @@ static void on_events(uv_poll_t *p, int status, int events)
 	char buf[8192];
 	ssize_t len;
 
-	(void)events;
 	if (status < 0) /* the socket overflowed, and libuv has stopped polling it */
 		uv_poll_start(p, UV_READABLE, on_events);
 	for (;;) {

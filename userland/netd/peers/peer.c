@@ -137,7 +137,6 @@ static void call_end(struct peers *p, struct call **at, int status, json_t *answ
 {
 	struct call *c = *at;
 
-	(void)p;
 	*at = c->next;
 	if (c->done)
 		c->done(c->arg, status, answer);
@@ -313,7 +312,6 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	struct peer *peer = arg;
 	struct secure_conn *conn = peer->connecting;
 
-	(void)fd;
 	peer->connecting = NULL;
 	if (!status)
 		status = link_new(peer->peers, peer->node, conn);
@@ -602,7 +600,6 @@ static void on_stream(void *arg, int status, json_t *reply, int fd)
 {
 	struct stream *s = arg;
 
-	(void)reply;
 	stream_end(s, status, fd, status ? NULL : secure_transport(s->conn));
 }
 

@@ -207,7 +207,6 @@ static void on_net(uv_poll_t *p, int status, int events)
 	struct secure_conn *c = p->data;
 	int err;
 
-	(void)events;
 	if (status < 0) { /* get the actual error from the socket */
 		err = socket_error(c);
 		secure_conn_fail(c, err ? err : status);

@@ -144,7 +144,6 @@ static void on_acceptable(uv_poll_t *p, int status, int events)
 	struct secure_listener *l = p->data;
 	int fd;
 
-	(void)events;
 	if (status < 0)
 		return;
 	/* Accept in small batches so that existing connections are served in between. */

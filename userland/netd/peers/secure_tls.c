@@ -12,7 +12,6 @@ static int use_psk(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t 
 {
 	struct secure_conn *c = SSL_get_app_data(ssl);
 
-	(void)md;
 	*sess = tls_session(ssl, c->key);
 	*id = (const unsigned char *)c->identity;
 	*id_len = strlen(c->identity);

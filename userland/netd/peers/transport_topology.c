@@ -43,8 +43,6 @@ static void on_event(uv_poll_t *poll, int status, int events)
 	struct tipc_event e;
 	ssize_t n;
 
-	(void)status;
-	(void)events;
 	while ((n = recv(t->fd, &e, sizeof(e), MSG_DONTWAIT)) == sizeof(e))
 		if (e.event == TIPC_PUBLISHED || e.event == TIPC_WITHDRAWN)
 			t->fn(t->arg, e.found_lower, e.event == TIPC_PUBLISHED);
@@ -62,9 +60,7 @@ int topology_open(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology *
 
 	if (fd < 0)
 		return fd;
-	t = calloc(1, sizeof(*t));
-	if (!t)
-		abort();
+	t = must(calloc(1, sizeof(*t)));
 	*t = (struct topology){.fd = fd, .fn = fn, .arg = arg};
 	uv_poll_init(loop, &t->poll, fd);
 	t->poll.data = t;

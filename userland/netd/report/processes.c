@@ -167,7 +167,6 @@ static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
-	(void)status;
 	peer_call_answer(l->call,
 			 json_pack("{so sI}", "processes", l->found, "left_out", (json_int_t)l->left_out));
 	json_decref(l->apps);
@@ -181,8 +180,6 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	(void)from;
-	(void)request;
 	if (!l) {
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
@@ -236,7 +233,6 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	json_t *request = json_object();
 
-	(void)args;
 	datapath_ask(n->datapath, 0, "processes", request, ASK_MS, on_nodes_replied, r);
 	json_decref(request);
 }

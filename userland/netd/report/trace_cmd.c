@@ -152,8 +152,6 @@ static bool record_reply(struct trace_request *r, const char *node, json_t *answ
 
 static void ignore(void *arg, json_t *answers)
 {
-	(void)arg;
-	(void)answers;
 }
 
 static void on_timer_closed(uv_handle_t *handle)

@@ -14,7 +14,6 @@ static bool data_valid(const void *key, size_t key_len, const void *value, size_
 	const struct data_value *v = value;
 	unsigned int current = 0;
 
-	(void)key;
 	if (key_len != sizeof(struct data_key) || value_len <= PATH_AT || *v->path != '/' || !**v->names ||
 	    !memchr(v->path, 0, value_len < sizeof(*v) ? value_len - PATH_AT : sizeof(v->path)))
 		return false;

@@ -71,7 +71,6 @@ struct kddm {
 	uint64_t next_wait_id;
 	struct asker *askers;
 	size_t n_askers, askers_size;
-	struct kddm_stats stats;
 };
 
 static void queue_init(struct queue *q)
@@ -256,8 +255,6 @@ static void on_entry_done(void *arg, uint64_t index)
 {
 	struct kddm *k = arg;
 
-	(void)index;
-	k->stats.applied_entries++;
 	if (k->n_askers)
 		answer_askers(k);
 	if (k->node && k->waiters)
@@ -393,7 +390,6 @@ void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 	b->done = done;
 	b->arg = arg;
 	b->submitted_ms = now_ms(k);
-	k->stats.submitted++;
 	if (!k->incarnation) {
 		finish(k, b, -ENOTCONN, 0);
 		return;
@@ -496,8 +492,6 @@ static void flush_to_leader(struct kddm *k, uint32_t leader)
 	kddm_entry_end(&entry);
 	if (k->env->forward(k->env_arg, leader, entry.data, entry.len) < 0)
 		mark_unsent(k, &k->pending);
-	else
-		k->stats.forwarded++;
 	kddm_buf_free(&entry);
 }
 
@@ -570,11 +564,8 @@ void kddm_flush(struct kddm *k)
 
 void kddm_resend(struct kddm *k)
 {
-	for (struct kddm_batch *b = k->pending.first; b; b = b->next) {
-		if (b->sent_ms)
-			k->stats.resent++;
+	for (struct kddm_batch *b = k->pending.first; b; b = b->next)
 		b->sent_ms = 0;
-	}
 	for (struct kddm_batch *b = k->node_ops.first; b; b = b->next)
 		b->sent_ms = 0;
 	for (struct waiter *w = k->waiters; w; w = w->next)
@@ -777,14 +768,11 @@ static void tick_queue(struct kddm *k, struct queue *q, uint64_t now)
 		unsigned int wait = RESEND_FIRST_MS << (b->sent < 4 ? b->sent : 4);
 
 		if (age >= (b->sent ? KDDM_UNKNOWN_MS : KDDM_UNSENT_MS)) {
-			k->stats.timed_out++;
 			finish(k, queue_take(q, p), b->sent ? -ETIMEDOUT : -EAGAIN, 0);
 			continue;
 		}
-		if (b->sent_ms && now - b->sent_ms >= wait) {
+		if (b->sent_ms && now - b->sent_ms >= wait)
 			b->sent_ms = 0;
-			k->stats.resent++;
-		}
 		p = &b->next;
 	}
 }
@@ -796,15 +784,6 @@ void kddm_tick(struct kddm *k)
 	tick_queue(k, &k->pending, now);
 	tick_queue(k, &k->node_ops, now);
 	tick_waiters(k, now);
-}
-
-void kddm_stats_get(struct kddm *k, struct kddm_stats *out)
-{
-	*out = k->stats;
-	out->applied_index = k->fsm.index;
-	out->applied_ops = k->fsm.applied_ops;
-	out->pending = k->pending.n;
-	out->in_flight = k->in_flight;
 }
 
 /* ---- inside on_death ---- */

@@ -81,11 +81,4 @@ void kddm_reap(struct kddm *k);	 /* run `done` callbacks */
 void kddm_tick(struct kddm *k);	 /* call about every 50 ms */
 bool kddm_idle(struct kddm *k);	 /* leader: nothing to propose, nothing in flight */
 
-struct kddm_stats {
-	uint64_t applied_index, applied_entries, applied_ops;
-	uint64_t submitted, forwarded, resent, timed_out;
-	size_t pending, in_flight;
-};
-void kddm_stats_get(struct kddm *k, struct kddm_stats *out);
-
 #endif

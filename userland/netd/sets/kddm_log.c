@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "kddm_log.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
 struct kddm_log_append {
@@ -246,11 +247,9 @@ static int guarded_append(struct raft_io *io, struct raft_io_append *req, const 
 			  unsigned int n, raft_io_append_cb cb)
 {
 	struct kddm_log *log = log_of(io);
-	struct kddm_log_append *a = calloc(1, sizeof(*a));
+	struct kddm_log_append *a = must(calloc(1, sizeof(*a)));
 	int rv;
 
-	if (!a)
-		abort();
 	a->req.data = a;
 	a->asked = req;
 	a->cb = cb;
@@ -351,27 +350,17 @@ static int open_mark(struct kddm_log *log, uv_loop_t *loop, const char *dir)
 
 static int no_init(struct raft_uv_transport *t, raft_id id, const char *address)
 {
-	(void)t;
-	(void)id;
-	(void)address;
 	return 0;
 }
 
 static int no_listen(struct raft_uv_transport *t, raft_uv_accept_cb cb)
 {
-	(void)t;
-	(void)cb;
 	return 0;
 }
 
 static int no_connect(struct raft_uv_transport *t, struct raft_uv_connect *req, raft_id id,
 		      const char *address, raft_uv_connect_cb cb)
 {
-	(void)t;
-	(void)req;
-	(void)id;
-	(void)address;
-	(void)cb;
 	return RAFT_NOCONNECTION;
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "kddm_log.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
 struct kddm_log_put {
@@ -92,10 +93,8 @@ static int guarded_put(struct raft_io *io, unsigned int trailing, struct raft_io
 		       const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
 {
 	struct kddm_log *log = log_of(io);
-	struct kddm_log_put *p = calloc(1, sizeof(*p));
+	struct kddm_log_put *p = must(calloc(1, sizeof(*p)));
 
-	if (!p)
-		abort();
 	*p = (struct kddm_log_put){
 		.req.data = p, .asked = req, .cb = cb, .log = log, .snapshot = snapshot, .trailing = trailing};
 	log->put = p;
@@ -177,11 +176,9 @@ static void on_snapshot_loaded(struct raft_io_snapshot_get *req, struct raft_sna
 static int guarded_get(struct raft_io *io, struct raft_io_snapshot_get *req, raft_io_snapshot_get_cb cb)
 {
 	struct kddm_log *log = log_of(io);
-	struct get *g = calloc(1, sizeof(*g));
+	struct get *g = must(calloc(1, sizeof(*g)));
 	int rv;
 
-	if (!g)
-		abort();
 	*g = (struct get){.req.data = g, .asked = req, .cb = cb, .log = log};
 	rv = log->uv.snapshot_get(io, &g->req, on_snapshot_loaded);
 	if (rv)

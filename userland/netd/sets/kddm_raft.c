@@ -363,7 +363,6 @@ static void on_proposed(struct raft_apply *req, int status, void *result)
 {
 	struct proposal *p = req->data;
 
-	(void)result;
 	if (status && status != RAFT_LEADERSHIPLOST && status != RAFT_SHUTDOWN)
 		log_warn("raft: %s", raft_strerror(status));
 	p->kr->events->proposed(p->kr->arg);
@@ -415,7 +414,6 @@ static void on_kicked(struct raft_barrier *req, int status)
 {
 	struct kddm_raft *kr = req->data;
 
-	(void)status;
 	kr->kicking = false;
 	free(req);
 }

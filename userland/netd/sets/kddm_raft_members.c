@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "kddm_raft_int.h"
+#include "userland/lib/util/cleanup.h"
 
 struct change {
 	struct raft_change req;
@@ -73,10 +74,8 @@ static int may_change(struct kddm_raft *kr)
 
 static struct change *change_new(struct kddm_raft *kr, kddm_raft_done_fn *done, void *arg)
 {
-	struct change *c = calloc(1, sizeof(*c));
+	struct change *c = must(calloc(1, sizeof(*c)));
 
-	if (!c)
-		abort();
 	c->req.data = c;
 	c->kr = kr;
 	c->done = done;
@@ -159,11 +158,9 @@ static void on_transferred(struct raft_transfer *req)
 
 int kddm_raft_transfer(struct kddm_raft *kr, kddm_raft_done_fn *done, void *arg)
 {
-	struct transfer *t = calloc(1, sizeof(*t));
+	struct transfer *t = must(calloc(1, sizeof(*t)));
 	int rv;
 
-	if (!t)
-		abort();
 	t->req.data = t;
 	t->kr = kr;
 	t->done = done;

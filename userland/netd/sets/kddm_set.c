@@ -284,7 +284,6 @@ const struct kddm_object *kddm_next(struct kddm_set *set, const struct kddm_obje
 {
 	struct kddm_entry *e = stored_of(obj)->entry->next[0];
 
-	(void)set;
 	return e ? e->obj : NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "kddm_core.h"
 #include "kddm_retry.h"
 #include "kddm_write.h"
+#include "userland/lib/util/cleanup.h"
 
 struct writing {
 	struct kddm *k;
@@ -62,10 +63,8 @@ static void submit(struct writing *w)
 
 void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg)
 {
-	struct writing *w = calloc(1, sizeof(*w));
+	struct writing *w = must(calloc(1, sizeof(*w)));
 
-	if (!w)
-		abort();
 	*w = (struct writing){.k = k, .write = write, .arg = arg};
 	if (write->limit_ms)
 		w->retry.until_ms = kddm_now_ms(k) + write->limit_ms;

@@ -29,7 +29,7 @@ struct node_info {
 	uint32_t number;
 	uint8_t state;	/* enum node_state */
 	uint8_t flags;	/* NODE_* */
-	uint8_t mac[6]; /* MAC address of the cluster interface */
+	uint8_t mac[6]; /* not set by any release */
 	uint64_t raft_id;
 	uint64_t incarnation;
 	uint64_t joined_ms;  /* Unix time */

@@ -50,8 +50,6 @@ static void on_connection_closed(uv_handle_t *h)
 
 static void on_hangup(uv_poll_t *p, int status, int events)
 {
-	(void)status;
-	(void)events;
 	uv_close((uv_handle_t *)p, on_connection_closed);
 }
 

@@ -187,7 +187,6 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? malloc(sizeof(*l))
 										   : NULL;
 
-	(void)from;
 	if (!l) {
 		if (file >= 0)
 			close(file);

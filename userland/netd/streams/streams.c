@@ -382,8 +382,6 @@ static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	const char *home = field_string(request, "home");
 
-	(void)arg;
-	(void)from;
 	peer_call_answer(call, json_pack("{sb}", "there", home && is_home(home)));
 }
 
@@ -445,7 +443,6 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 
-	(void)hello;
 	if (is_known(n, from) && streams_tell_node(member_name(n->member, from), stream) < 0)
 		wake_for_others(n);
 }

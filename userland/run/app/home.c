@@ -168,8 +168,6 @@ static void await_names(void)
  */
 static void mounts_changed(struct watch *w, short revents)
 {
-	(void)w;
-	(void)revents;
 	request_update(UPDATE_EARLY);
 	loop_timer(&settled, BIND_MS);
 }
@@ -278,8 +276,6 @@ static void on_streams_event(struct watch *w, short revents)
 {
 	int list = recv_names();
 
-	(void)w;
-	(void)revents;
 	if (list >= 0)
 		apply_list(list);
 	else if (list == -ENODATA)

@@ -214,7 +214,6 @@ static void message(struct watch *w, short revents)
 	struct notice_message m;
 	struct ucred from;
 
-	(void)revents;
 	if (inbox_recv(w->fd, &m, sizeof(m), &from) == sizeof(m) && m.magic == NOTICE_MAGIC &&
 	    m.token <= INT64_MAX && space_holds(&run.space, from.pid))
 		handle_message(from.pid, &m);
@@ -293,7 +292,6 @@ void notice_tell(struct supervisor_request rq, json_t *args, int fd)
 	json_int_t max = field_int(args, "limit_ms");
 	enum notice_what notice = strcmp(what, "saving") ? NOTICE_MOVING : NOTICE_SAVING;
 
-	(void)fd;
 	if (run.state != RUN_RUNNING || asked.conn || max < 0 || max > INT32_MAX ||
 	    (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
 		supervisor_error(rq, NULL, "cannot send this notice now; the application's state is %s",

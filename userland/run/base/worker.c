@@ -78,7 +78,6 @@ static void on_worker_event(struct watch *watch, short revents)
 	json_t *message;
 	int r = 0;
 
-	(void)revents;
 	while (w->busy && n > 0 && (r = jsonline_next(&w->line, &message)) > 0) {
 		w->on_message(message);
 		json_decref(message);

@@ -142,8 +142,6 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	(void)args;
-	(void)fd;
 	if (run.state == RUN_PAUSED) {
 		supervisor_ok(rq, NULL);
 		return;
@@ -181,8 +179,6 @@ void freeze_over(void)
 
 void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
-	(void)fd;
 	unpause();
 	if (run.state == RUN_RUNNING)
 		supervisor_ok(rq, NULL);
@@ -199,8 +195,6 @@ void freeze_still(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	(void)args;
-	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	err = freeze_all(frozen_cgroup());

@@ -40,7 +40,6 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 	char error[CKPT_ERROR_MAX] = "";
 	unsigned int number = 0;
 
-	(void)fd;
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));
@@ -98,7 +97,6 @@ static int share_worker(struct jsonline *to, json_t *order, int fd)
 			       : json_pack("{si sb si}", "rounds", n, "links", ckpt_links(dir), "since",
 					   n ? atoi(strrchr(before, '/') + 1) : 0);
 
-	(void)fd;
 	jsonline_send(to, answer, NULL, 0);
 	json_decref(answer);
 	return n < 0 ? n : 0;
@@ -115,7 +113,6 @@ void migrate_share(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	migrate_unready();
@@ -143,7 +140,6 @@ static int seal_worker(struct jsonline *to, json_t *order, int fd)
 			    json_object_get(order, "about"), &s, error);
 	json_t *answer;
 
-	(void)fd;
 	if (err < 0)
 		return migrate_report(to, err, 0, error);
 	if (versions > 0)
@@ -173,7 +169,6 @@ static bool on_sealed(json_t *answer)
 
 void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)fd;
 	if (!migrate_begin(rq,
 			   (run.state == RUN_FROZEN || run.state == RUN_RUNNING) && migrate_images_complete(),
 			   "a completed dump"))
@@ -199,7 +194,6 @@ static int load_worker(struct jsonline *to, json_t *order, int fd)
 	int err = ckpt_load(field_text(order, "from"), field_text(order, "dir"), &rounds, &bytes, error);
 	json_t *answer;
 
-	(void)fd;
 	if (err < 0)
 		return migrate_report(to, err, bytes, error);
 	answer = json_pack("{sI si}", "bytes", (json_int_t)bytes, "rounds", (int)rounds);
@@ -226,7 +220,6 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;

@@ -44,7 +44,6 @@ static void freeze(void);
 
 void migrate_ready(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	migrate_unready();
@@ -194,7 +193,6 @@ void migrate_unready(void)
 
 static void on_ready_timeout(struct timer *t)
 {
-	(void)t;
 	migrate_unready();
 }
 

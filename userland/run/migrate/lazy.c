@@ -50,7 +50,6 @@ static void answer_deferred(void)
 
 static void on_wait_timeout(struct timer *t)
 {
-	(void)t;
 	answer_deferred();
 }
 

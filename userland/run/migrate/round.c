@@ -41,7 +41,6 @@ static void drop(void)
 
 static void on_idle_timeout(struct timer *t)
 {
-	(void)t;
 	if (!migration.busy && migration.dir[0] && run.state == RUN_RUNNING && !migration.holder.busy)
 		drop();
 }
@@ -65,7 +64,6 @@ static bool on_round_sent(json_t *answer)
 {
 	char path[PATH_MAX];
 
-	(void)answer;
 	migration.rounds++;
 	ckpt_round_blank(migration.dir, migration.rounds);
 	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds);

@@ -151,7 +151,6 @@ static bool await_next_stage(void *arg, enum ckpt_pause before)
 	static const char *const commands[] = {
 		[CKPT_IMAGES] = "go", [CKPT_OTHERS] = "others", [CKPT_END] = "end"};
 
-	(void)arg;
 	return await_command(progress_to, commands[before]);
 }
 
@@ -199,7 +198,6 @@ void migrate_send_early(int fd)
 
 void migrate_send(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
 	if (!migrate_begin(rq, run.state == RUN_FROZEN && migrate_images_complete(), "a completed dump")) {
 		if (fd >= 0)
 			close(fd);

@@ -195,7 +195,6 @@ bool away_app_defer_query(const char *app, const char *home, int64_t again_ms)
 
 static void supervisor_ended(void *of, uint32_t events)
 {
-	(void)events;
 	remove_guest(of);
 }
 

@@ -46,7 +46,6 @@ static void deliver(const struct packet_frame *f)
 
 static void deliver_waiting(const struct packet_frame *f, bool by_lo)
 {
-	(void)by_lo;
 	deliver(f);
 }
 

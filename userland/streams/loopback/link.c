@@ -199,7 +199,6 @@ static void on_netd_reply(void *of, uint32_t events)
 	struct link *l = link_to(a->is.node);
 	int fd;
 
-	(void)events;
 	switch (ask_ready(a, loop_now(), &fd)) {
 	case ASK_WAITS:
 		return;

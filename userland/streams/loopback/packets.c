@@ -230,8 +230,6 @@ static void read_device(void *of, uint32_t events)
 	uint32_t interface;
 	ssize_t n;
 
-	(void)of;
-	(void)events;
 	for (int i = 0; i < ROUND && (n = read(loopback_device(), data, sizeof(data))) > 0; i++) {
 		f.len = (size_t)n;
 		interface = take_interface(data);

@@ -35,7 +35,6 @@ static void on_netd_reply(void *of, uint32_t events)
 	enum ask_answer is;
 	int fd;
 
-	(void)events;
 	is = ask_ready(a, loop_now(), &fd);
 	if (is != ASK_WAITS)
 		finish_query(a, is == ASK_GOT ? a->node : NULL);

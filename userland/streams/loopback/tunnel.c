@@ -88,7 +88,6 @@ static void on_modprobe_exit(void *of, uint32_t events)
 {
 	struct watch *w = of;
 
-	(void)events;
 	waitid(P_PIDFD, (id_t)w->fd, &(siginfo_t){0}, WEXITED);
 	loop_unwatch(w);
 	close(w->fd);

@@ -95,7 +95,6 @@ static void check_connection(struct split_conn *c, void *arg)
 {
 	const struct loopback_pair p = reverse_pair(&c->pair);
 
-	(void)arg;
 	if (is_stale(c)) {
 		split_forget(c);
 		return;
@@ -105,8 +104,7 @@ static void check_connection(struct split_conn *c, void *arg)
 	if (c->pending || !c->silent++)
 		return;
 	if (is_closed(&c->from, &c->pair) || is_closed(&c->to, &p) ||
-	    (split_only_forwards(c) &&
-	     c->silent > (c->reserved ? KEPT_MAX : SILENT_MAX) * rounds()))
+	    (split_only_forwards(c) && c->silent > (c->reserved ? KEPT_MAX : SILENT_MAX) * rounds()))
 		split_forget(c);
 	else if (is_probe_due(c))
 		upkeep_probe(c);

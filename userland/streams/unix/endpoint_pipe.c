@@ -45,7 +45,6 @@ static void job_done(void *endpoint, struct pipe_call *c)
 {
 	struct endpoint *h = endpoint;
 
-	(void)c;
 	h->job = NULL;
 	endpoint_due(h);
 }

@@ -208,7 +208,6 @@ static void ready(void *of, uint32_t events)
 {
 	struct listener *l = of;
 
-	(void)events;
 	if (l->name.type == SOCK_DGRAM)
 		read_dgrams(l);
 	else

@@ -179,8 +179,6 @@ static void finish_all(void *of, uint32_t events)
 	struct pipe_job *j;
 	eventfd_t count;
 
-	(void)of;
-	(void)events;
 	eventfd_read(wakeup.fd, &count);
 	while ((j = first_finished()))
 		finish(j);

@@ -104,7 +104,6 @@ static bool accept_one(struct proxy_listener *s)
 /* Accept one connection per event, for fairness. */
 static void ready(void *of, uint32_t events)
 {
-	(void)events;
 	accept_one(of);
 }
 

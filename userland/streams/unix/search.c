@@ -240,7 +240,6 @@ static void on_netd_reply(void *of, uint32_t events)
 	const struct app *app = app_find(a->is.app);
 	int fd = -1;
 
-	(void)events;
 	switch (ask_ready(a, loop_now(), &fd)) {
 	case ASK_WAITS:
 		return;

@@ -169,7 +169,6 @@ const struct netctl_command cmd_explain = {
 /* The other nodes' counters are still useful, especially during a partition, so this is only a warning. */
 static void warn_missing(struct netctl *c, json_t *event)
 {
-	(void)c;
 	print_error(EXIT_FAILED, "see `netctl nodes`", "the counters of %s are missing: %s",
 		    field_text(event, "node"), field_text(event, "missing"));
 }

@@ -394,11 +394,6 @@ uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port)
 	return m->conf->homes[dip_home_hash(udp ? DIP_PROTO_UDP : DIP_PROTO_TCP, port)];
 }
 
-uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_addr *raddr)
-{
-	return m->conf->homes[dip_home_hash_addr(family, raddr)];
-}
-
 /* ---- flows ---- */
 
 /* A flow's key in table format, and its two candidate buckets. */
@@ -624,9 +619,6 @@ void dip_flow_each(const struct dip_mem *m,
 
 static void count_one(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node, void *arg)
 {
-	(void)f;
-	(void)state;
-	(void)node;
 	++*(size_t *)arg;
 }
 

@@ -90,12 +90,8 @@ void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port,
  * nodes. Only changed entries are written.
  */
 void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n);
-/*
- * Return the default responder for a port (host byte order) or for echo requests from `raddr`, or 0 if
- * there is none.
- */
+/* Returns the default responder for a port (host byte order), or 0 if there is none. */
 uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port);
-uint16_t dip_home_icmp(const struct dip_mem *m, uint8_t family, const union dip_addr *raddr);
 
 /*
  * Per-connection exceptions. dip_flow_put() adds or updates one and returns -ENOSPC if the table is full.

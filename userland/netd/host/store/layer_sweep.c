@@ -8,7 +8,6 @@ static enum { IDLE, RUNS, RUNS_AGAIN } state;
 
 static void work(uv_work_t *w)
 {
-	(void)w;
 	image_scratch_sweep();
 }
 

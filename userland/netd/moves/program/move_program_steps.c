@@ -19,7 +19,6 @@ static bool on_scanned(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	(void)answer;
 	json_object_update(json_object_get(s->checked, "files"), s->program->contents);
 	return true;
 }
@@ -28,8 +27,6 @@ static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	(void)status;
-	(void)error;
 	snprintf(s->why, sizeof(s->why), "%.200s", s->program->error);
 	return STEP_FAILS;
 }
@@ -62,8 +59,6 @@ static enum step_failure on_send_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	(void)status;
-	(void)error;
 	snprintf(s->why, sizeof(s->why), "%.250s", s->program->error);
 	return STEP_FAILS;
 }

@@ -137,7 +137,6 @@ static void on_receive_done(uv_work_t *work, int status)
 {
 	struct taking *t = work->data;
 
-	(void)status;
 	if (t->netd->moves) /* NULL during shutdown */
 		t->netd->moves->takes--;
 	close_fd(&t->fd);
@@ -149,8 +148,6 @@ void move_program_receive(void *netd, uint32_t from, json_t *hello, int fd)
 	struct taking *t = malloc(sizeof(*t));
 	struct netd *n = netd;
 
-	(void)from;
-	(void)hello;
 	if (!t) {
 		close(fd);
 		return;

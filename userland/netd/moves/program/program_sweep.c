@@ -25,7 +25,6 @@ struct sweep {
 
 static void sweep_work(uv_work_t *work)
 {
-	(void)work;
 	file_store_sweep(NETD_FILES_DIR, IDLE_S);
 }
 
@@ -33,7 +32,6 @@ static void swept(uv_work_t *work, int status)
 {
 	struct sweep *s = work->data;
 
-	(void)status;
 	s->runs = false;
 }
 

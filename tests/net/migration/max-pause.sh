@@ -55,6 +55,8 @@ on n1 ssi-run --detach --name small sleep 1000
 wait_get n1 apps 'map(select(.app == "small"))[0].state' running
 assert_match "$(on n1 netctl migrate small n2 --dry-run)" \
 	'estimated freeze: [1-9][0-9]* ms \(base [0-9]+, processes [0-9]+, memory [0-9]+, connections 0, files [0-9]+\)'
+speed=$(on n1 cat /sys/class/net/eth0/speed)
+assert_eq "$(get n1 "migrate small n2 --dry-run" '.[0].link_mbit')" $((speed > 0 ? speed : 0)) "the speed of the link"
 assert_fails 1 on n1 netctl migrate small n2 --dry-run --max-pause 1ms -j >"$TMP/out"
 assert_match "$(jq -r '.[0].refusals[0].reason' "$TMP/out")" 'exceeds the limit of 1 ms'
 

@@ -19,7 +19,7 @@ static struct freeze_time_nodes own_speed(struct netd *n)
 	const struct node_info *self =
 		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), member_self(n->member));
 
-	return (struct freeze_time_nodes){node_slowness(), self ? node_link_mbit(self->mac) : 0};
+	return (struct freeze_time_nodes){node_slowness(), self ? node_link_mbit(self) : 0};
 }
 
 json_t *move_estimate_speed(struct netd *n)
@@ -137,6 +137,7 @@ void move_estimate_show(const struct move_source *s, json_t *result)
 	for (enum freeze_time_part p = FREEZE_TIME_BASE; p < FREEZE_TIME_PARTS; p++)
 		json_object_set_new(parts, freeze_time_part_name(p),
 				    json_integer((json_int_t)(d->part_ms[p] + 0.5)));
+	json_object_set_new(result, "link_mbit", json_integer(s->estimate.nodes.link_mbit));
 	json_object_update_new(result, json_pack("{sI so ss}", "estimated_ms", (json_int_t)(d->ms + 0.5),
 						 "estimated_parts", parts, "dominant",
 						 freeze_time_part_name(freeze_time_dominant(d))));

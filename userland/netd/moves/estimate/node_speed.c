@@ -8,7 +8,7 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <limits.h>
-#include <netpacket/packet.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -72,19 +72,24 @@ static unsigned int interface_mbit(const char *interface)
 										 : 0;
 }
 
-unsigned int node_link_mbit(const uint8_t mac[6])
+static bool is_cluster_address(const struct sockaddr *a, const struct node_info *self)
+{
+	if (a && a->sa_family == AF_INET)
+		return ((const struct sockaddr_in *)a)->sin_addr.s_addr == self->ipv4;
+	return a && a->sa_family == AF_INET6 &&
+	       !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr, self->ipv6, sizeof(self->ipv6));
+}
+
+unsigned int node_link_mbit(const struct node_info *self)
 {
 	struct ifaddrs *all = NULL;
 	unsigned int mbit = 0;
 
 	if (getifaddrs(&all) < 0)
 		return 0;
-	for (struct ifaddrs *a = all; a && !mbit; a = a->ifa_next) {
-		const struct sockaddr_ll *link = (const void *)a->ifa_addr;
-
-		if (link && link->sll_family == AF_PACKET && !memcmp(link->sll_addr, mac, 6))
+	for (struct ifaddrs *a = all; a && !mbit; a = a->ifa_next)
+		if (is_cluster_address(a->ifa_addr, self))
 			mbit = interface_mbit(a->ifa_name);
-	}
 	freeifaddrs(all);
 	return mbit;
 }

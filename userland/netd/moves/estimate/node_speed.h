@@ -3,14 +3,14 @@
 #ifndef SSI_NODE_SPEED_H
 #define SSI_NODE_SPEED_H
 
-#include <stdint.h>
+#include "userland/netd/sets/nodes.h"
 
 /*
  * Returns the CPU time of a fixed sample of kernel work, relative to the reference machine of freeze_time.c.
  * The first call measures it, which takes a few milliseconds.
  */
 double node_slowness(void);
-/* Returns the speed of the network interface with this MAC address in Mbit/s, or 0 if it does not report one. */
-unsigned int node_link_mbit(const uint8_t mac[6]);
+/* Returns the speed of the interface with the cluster address in Mbit/s, or 0 if it does not report one. */
+unsigned int node_link_mbit(const struct node_info *self);
 
 #endif

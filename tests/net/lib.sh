@@ -45,19 +45,19 @@ cluster_up()
 	fi
 }
 
-# Reset nodes that earlier tests have used.
+# Reset nodes that earlier tests have used. Guests resume from their saved template.
 cluster_fresh()
 {
 	local i
 	for ((i = 1; i <= $1; i++)); do
-		cluster start "n$i"
+		BOOT=0 cluster start "n$i"
 		cluster heal "n$i"
 		on "n$i" sh -c '[ -e /var/lib/netssi/identity ] || [ -e /etc/netssi/key ]' || continue
 		on "n$i" sh -c 'rm -rf /var/lib/netssi/* /etc/netssi/key; sync'
 		cluster kill "n$i"
 	done
 	for ((i = 1; i <= $1; i++)); do
-		cluster start "n$i" &
+		BOOT=0 cluster start "n$i" &
 	done
 	wait
 }

@@ -15,11 +15,13 @@
 
 #include "constraints.h"
 #include "supervisors.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -608,12 +610,37 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
 }
 
+struct early_start {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *args;
+};
+
+static void continue_start(void *arg)
+{
+	struct early_start *e = arg;
+
+	ctl_app_start(e->netd, e->request, e->args);
+	json_decref(e->args);
+	free(e);
+}
+
+/* A socket that is created before the data path has loaded would never use the VIP as its source address. */
+static void start_when_loaded(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct early_start *e = must(malloc(sizeof(*e)));
+
+	*e = (struct early_start){arg, r, json_incref(args)};
+	if (!datapath_loading(e->netd->datapath, continue_start, e))
+		continue_start(e);
+}
+
 void starts_start(struct netd *n)
 {
 	uv_timer_init(n->loop, &yield_timer);
 	uv_unref((uv_handle_t *)&yield_timer);
 	yield_timer.data = n;
-	ctl_register(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, ctl_app_start, n);
+	ctl_register(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, start_when_loaded, n);
 }
 
 void starts_stop(struct netd *n)

@@ -43,6 +43,7 @@
 #include "userland/netd/report/processes.h"
 #include "userland/netd/report/stats.h"
 #include "userland/netd/report/trace.h"
+#include "userland/netd/services/services.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 
@@ -247,15 +248,24 @@ static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
+static void on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
+				json_t *event)
+{
+	if (what == SUPERVISOR_EVENT_EXITED)
+		services_app_exited(k, event);
+	moves_supervisor_event(n, k, what, event);
+}
+
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
 	moves_supervisor_gone(n, k);
+	services_supervisor_gone();
 	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
 static const struct apps_events apps_events = {
 	.hello = on_supervisor_hello,
-	.event = moves_supervisor_event,
+	.event = on_supervisor_event,
 	.gone = on_supervisor_gone,
 	.unheard = moves_supervisor_unheard,
 	.reconcile = moves_reconcile,
@@ -286,6 +296,7 @@ static void on_stopped(void *arg)
 	uv_unref((uv_handle_t *)&main_state.workers);
 	metrics_stop(n);
 	trace_stop(n);
+	services_stop(n);
 	moves_stop(n);
 	fence_stop();
 	apps_stop(n);
@@ -438,6 +449,7 @@ static int start_parts(struct netd *n)
 		{"moves", moves_start},
 		{"placement", place_start},
 		{"jobs", jobs_start},
+		{"services", services_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_start},
 		{"restarts", restart_start},

@@ -34,7 +34,7 @@ check_command()
 	[ -n "$command" ] || return 0
 	step "$machine: $command"
 	case $command in
-	'netctl ports'* | 'netctl status'* | 'cat '* | *'client list'*) wait_for "the output '$expected'" 10 works ;;
+	'netctl ports'* | 'netctl services' | 'netctl status'* | 'cat '* | *'client list'*) wait_for "the output '$expected'" 10 works ;;
 	*) works || fail "expected status 0 and '$expected'" ;;
 	esac
 	cat "$TMP/out"

@@ -510,11 +510,11 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 	return true;
 }
 
-/* A job was checked when it was submitted, and a waiting standby before netd restarted. */
+/* A job or service was checked when it was submitted, and a waiting standby before netd restarted. */
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
-	return apps_settled(n) && !rules->job && !field_true(args, "again") && !field_true(args, "waited") &&
-	       !constraints_nodes_exist(n, r, rules);
+	return apps_settled(n) && !rules->job && !field_true(args, "service") && !field_true(args, "again") &&
+	       !field_true(args, "waited") && !constraints_nodes_exist(n, r, rules);
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
@@ -544,7 +544,8 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 }
 
 /*
- * A backend that is restarted after a migration keeps its name, whose suffix is the node where it first ran.
+ * A backend that is restarted, or is an instance of a service, keeps its name, whose suffix is the node where
+ * it first ran.
  */
 static const char *backend_origin(struct netd *n, const char *name, bool again)
 {
@@ -560,13 +561,15 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	char socket[APP_NAME_MAX + 1];
 	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
 	struct app_value value = {.state = APP_STARTING};
+	const bool service = field_true(args, "service");
 	const char *wrong = constraints_read(args, &value.rules);
 
 	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd,
 			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
 			"by_client", &by_client, "again", &again, "checked", &checked) < 0 ||
 	    share < 0 || share > PORT_WEIGHT_MAX + 1 ||
-	    !(share ? app_name_shared(name, backend_origin(n, name, again)) : app_name_usable(name)) ||
+	    !(share ? app_name_shared(name, backend_origin(n, name, again || service))
+		    : app_name_usable(name)) ||
 	    (*home && !app_name_usable(home))) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid application name");
@@ -599,12 +602,12 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(value.home, sizeof(value.home), "%s", home);
 	value.uid = (uint32_t)uid;
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
-		      (by_client ? APP_CLIENT : 0);
+		      (by_client ? APP_CLIENT : 0) | (service ? APP_SERVICE : 0);
 	value.share = (uint16_t)share;
 	value.caller = (uint16_t)member_find(n->member, field_text(args, "origin"));
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
-		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again));
+		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again || service));
 	if (share && checked) /* no clients until a check passes */
 		value.flags |= APP_FAILING;
 	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));

@@ -13,6 +13,7 @@
 #include "userland/lib/util/trim.h"
 #include "userland/tools/apply_check.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_text.h"
 #include "userland/tools/words.h"
 
 /* ---- export ---- */
@@ -135,6 +136,12 @@ static void add_ports(json_t *list, json_t *ports)
 	free(pinned);
 }
 
+static void add_services(json_t *list, json_t *services)
+{
+	for (size_t i = 0; i < json_array_size(services); i++)
+		add_command(list, service_words(json_array_get(services, i)));
+}
+
 static void print_words(json_t *words)
 {
 	json_t *word;
@@ -155,7 +162,10 @@ static int run_export(struct netctl *c)
 	static const struct {
 		const char *cmd;
 		void (*add)(json_t *list, json_t *objects);
-	} parts[] = {{"settings", add_settings}, {"vips", add_vips}, {"ports", add_ports}};
+	} parts[] = {{"settings", add_settings},
+		     {"vips", add_vips},
+		     {"ports", add_ports},
+		     {"services", add_services}};
 	json_t *list = json_array(), *o;
 	int r = EXIT_OK;
 	size_t i;
@@ -163,7 +173,9 @@ static int run_export(struct netctl *c)
 	for (i = 0; i < sizeof(parts) / sizeof(*parts) && r == EXIT_OK; i++) {
 		json_t *objects = NULL;
 
-		r = netctl_request(c, parts[i].cmd, json_pack("{sb}", "given", 1), NULL, &objects);
+		r = netctl_request(c, parts[i].cmd,
+				   json_pack("{sb sb}", "given", 1, "secrets", !!netctl_option(c, "secrets")),
+				   NULL, &objects);
 		if (r == EXIT_OK)
 			parts[i].add(list, objects);
 		json_decref(objects);
@@ -176,7 +188,9 @@ static int run_export(struct netctl *c)
 
 const struct netctl_command cmd_export = {
 	.name = "export",
-	.summary = "print commands that recreate the cluster's settings, VIPs and pinned ports",
+	.summary = "print commands that recreate the cluster's settings, VIPs, pinned ports and services",
+	.options = {{"secrets", NULL, VALUE_NONE, NULL,
+		     "include the values of the services' environment (root only)"}},
 	.run = run_export,
 };
 
@@ -215,7 +229,7 @@ static char *read_all(const char *path, const char **why)
 static bool is_idempotent(const struct netctl_command *cmd)
 {
 	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
-	       cmd == &cmd_port_del;
+	       cmd == &cmd_port_del || cmd == &cmd_service_add || cmd == &cmd_service_del;
 }
 
 /* For an empty line, returns 0 and sets *out to NULL. */
@@ -236,8 +250,12 @@ static int parse_line(struct netctl *c, char *line, struct step **out)
 	if (r != EXIT_OK)
 		return r;
 	s->c.json = c->json;
+	if (s->c.command == &cmd_service_add && !s->c.help) { /* the rest of the line may contain secrets */
+		free(text);
+		s->text = text = must(asprintf(&text, "service add %s", s->c.arg[0]) < 0 ? NULL : text);
+	}
 	if (s->c.help || !is_idempotent(s->c.command))
-		return print_error(EXIT_USAGE, "use set, vip add, vip del, port add or port del",
+		return print_error(EXIT_USAGE, "use set, or add or del of vip, port or service",
 				   "'%s' is not allowed in a command file", text);
 	return s->c.command == &cmd_set && !s->c.arg[1]
 		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")
@@ -262,11 +280,15 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 	char *line, *rest = typed_start(text);
 	int n = 0, r = EXIT_OK;
 
-	while (r == EXIT_OK && (line = strsep(&rest, "\n"))) {
-		print_where(path, ++n);
+	while (r == EXIT_OK && (line = words_next_line(&rest))) {
+		int first_line = ++n;
+
+		for (const char *at = line; *at; at++)
+			n += *at == '\n';
+		print_where(path, first_line);
 		r = parse_line(c, line, end);
 		if (*end) {
-			(*end)->line = n;
+			(*end)->line = first_line;
 			end = &(*end)->next;
 		}
 	}

@@ -59,7 +59,7 @@ $(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/tls.c 
 	userland/lib/util/log.c,-lssl -lcrypto)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
-$(call fuzzer,typed,userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
+$(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
 	userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Text that users write: sizes, durations, files of --env-file and the arguments of ssi-rsh. */
+/* Text that users write: sizes, durations, files of --env-file and netctl -f, and the arguments of ssi-rsh. */
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -10,6 +10,7 @@
 #include "userland/lib/util/units.h"
 #include "userland/run/base/env_file.h"
 #include "userland/tools/exec/ssh_args.h"
+#include "userland/tools/words.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -48,6 +49,18 @@ static void try_arguments(char *text)
 		assert(*a.error && a.remedy);
 }
 
+/* Any text survives being quoted as a word of a command file, and is itself a harmless file. */
+static void try_command_file(const char *text)
+{
+	_free_ char *quoted = words_quote(text), *copy = strdup(text);
+	const char *words[WORDS_MAX], *why;
+	char *rest = quoted, *line = words_next_line(&rest);
+
+	assert(!rest && words_split(line, words, &why) == 1 && !strcmp(words[0], text));
+	for (rest = copy; (line = words_next_line(&rest));)
+		words_split(line, words, &why);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	_free_ char *text = strndup((const char *)data, size);
@@ -55,6 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	log_init("typed", LOG_CRIT);
 	try_units(text);
 	try_env_file((const char *)data, size);
+	try_command_file(text);
 	try_arguments(text);
 	return 0;
 }

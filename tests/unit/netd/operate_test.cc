@@ -39,6 +39,17 @@ TEST(Words, SplitLikeAShell)
 	EXPECT_EQ(split("a '$(id);'"), (Words{"a", "$(id);"}));
 }
 
+TEST(Words, LinesContinueInQuotesAndAfterABackslash)
+{
+	std::string text = "a # it's\nb 'c\nd' \\\n e\\\nf\ng";
+	char *rest = text.data();
+
+	EXPECT_EQ(split(words_next_line(&rest)), Words{"a"});
+	EXPECT_EQ(split(words_next_line(&rest)), (Words{"b", "c\nd", "ef"}));
+	EXPECT_EQ(split(words_next_line(&rest)), Words{"g"});
+	EXPECT_EQ(words_next_line(&rest), nullptr);
+}
+
 TEST(Words, QuotingRoundTrip)
 {
 	for (const char *word :

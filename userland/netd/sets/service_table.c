@@ -75,16 +75,6 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 	return name == key_len ? definition_valid(value, value_len) : instance_valid(value, value_len);
 }
 
-void instance_lose(struct instance_value *v, uint32_t node)
-{
-	if (v->state == INSTANCE_RUNNING) {
-		v->last = (struct instance_exit){.node = (uint16_t)node, .kind = END_NODE};
-		v->restarts++;
-		v->failures = 0;
-	}
-	v->state = INSTANCE_UNPLACED;
-}
-
 /* The rule of `apps` has run already, so an application that is still there has migrated. */
 static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {

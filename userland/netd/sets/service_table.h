@@ -94,6 +94,14 @@ const struct kddm_object *service_find(const struct objects *sets, const char *n
 const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index);
 
 /* Records that the instance was lost with `node`. */
-void instance_lose(struct instance_value *v, uint32_t node);
+static inline void instance_lose(struct instance_value *v, uint32_t node)
+{
+	if (v->state == INSTANCE_RUNNING) {
+		v->last = (struct instance_exit){.node = (uint16_t)node, .kind = END_NODE};
+		v->restarts++;
+		v->failures = 0;
+	}
+	v->state = INSTANCE_UNPLACED;
+}
 
 #endif

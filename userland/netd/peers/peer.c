@@ -32,7 +32,8 @@ struct link {
 	struct link *next; /* next link of the same peer, newest first */
 	uint32_t node;
 	struct secure_conn *conn;
-	struct kddm_buf in; /* incomplete frame */
+	struct kddm_buf in;  /* incomplete frame */
+	uint64_t first_call; /* calls with lower IDs are older than this link */
 	uint64_t heard_ms;
 	uint64_t partial_ms; /* since when a frame has been incomplete, or 0 */
 	bool closing, reading;
@@ -45,6 +46,7 @@ struct peer {
 	struct kddm_buf out; /* data not yet written */
 	struct secure_conn *connecting;
 	uint64_t retry_ms;
+	uint64_t session, their_session; /* see PEER_SESSION; 0 if unknown */
 	int64_t latency_us;
 	struct peer *dirty_next;
 	bool dirty; /* on the list of peers to flush */
@@ -143,18 +145,23 @@ static void call_end(struct peers *p, struct call **at, int status, json_t *answ
 	free(c);
 }
 
-static void fail_calls_to(struct peers *p, uint32_t node, int status)
+static void fail_calls_before(struct peers *p, uint32_t node, uint64_t id, int status)
 {
 	struct call **at = &p->calls;
 
 	while (*at) {
-		if (!node || (*at)->node == node) {
+		if ((!node || (*at)->node == node) && (*at)->id < id) {
 			call_end(p, at, status, NULL);
 			at = &p->calls; /* `done` may have started new calls */
 		} else {
 			at = &(*at)->next;
 		}
 	}
+}
+
+static void fail_calls_to(struct peers *p, uint32_t node, int status)
+{
+	fail_calls_before(p, node, UINT64_MAX, status);
 }
 
 void peers_complain(struct peers *p, uint32_t node, const char *what)
@@ -287,6 +294,7 @@ static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 	l->peers = p;
 	l->node = node;
 	l->conn = conn;
+	l->first_call = p->next_id;
 	l->heard_ms = now_ms();
 	r = secure_stream_begin(conn, &stream);
 	if (r < 0) {
@@ -300,6 +308,11 @@ static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 			link_close(last);
 			break;
 		}
+	if (first) {
+		peer->session = monotonic_ns();
+		peer->their_session = 0;
+	}
+	peers_send(p, node, PEER_SESSION, peer->session, NULL, 0);
 	if (peer->out.len)
 		mark_dirty(peer);
 	if (first)
@@ -559,6 +572,17 @@ static void dispatch_call(struct link *l, uint64_t id, const void *data, size_t 
 	json_decref(m);
 }
 
+/* A peer that has lost all links has also lost their calls and answers, even if they still look open here. */
+static void note_session(const struct link *l, uint64_t session)
+{
+	struct peer *peer = &l->peers->peer[l->node];
+	bool changed = peer->their_session && peer->their_session != session;
+
+	peer->their_session = session;
+	if (changed)
+		fail_calls_before(l->peers, l->node, l->first_call, -EHOSTDOWN);
+}
+
 static void dispatch_frame(struct link *l, const struct peer_frame *f, const void *data)
 {
 	struct peers *p = l->peers;
@@ -575,6 +599,9 @@ static void dispatch_frame(struct link *l, const struct peer_frame *f, const voi
 		return;
 	case PEER_PING:
 		peers_send(p, l->node, PEER_PONG, f->id, NULL, 0);
+		return;
+	case PEER_SESSION:
+		note_session(l, f->id);
 		return;
 	case PEER_PONG:
 		p->peer[l->node].latency_us = (int64_t)(monotonic_ns() - f->id) / 1000;

@@ -26,6 +26,7 @@ enum peer_type {
 	PEER_ANSWER,
 	PEER_PING,
 	PEER_PONG,
+	PEER_SESSION,	  /* sent on each new link; id: changes whenever the sender has lost all its links */
 	PEER_BINARY = 16, /* this and higher types go to peers_params.message */
 	PEER_KDDM_REQUESTS = PEER_BINARY,
 	PEER_ASK_APPLIED, /* id: chosen by the requester; payload: uint64_t index */

@@ -1,0 +1,24 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that a command ends if another node's answer is lost with a connection that only that node knows to be broken.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_vip
+long_lease
+tmpdir
+
+on n2 ssi-run --detach --name app sleep 1000
+on n3 netctl migrate app n1 --dry-run
+
+step "n3 receives nothing more on its current connections to n2"
+ports=$(on n3 ss -Htn state established dst 10.77.0.2 | sed -E 's/.*:([0-9]+) .*:([0-9]+).*/\2 . \1/' | paste -sd,)
+on n3 nft "table ip lose { chain in { type filter hook input priority 0
+	ip saddr 10.77.0.2 tcp sport . tcp dport { $ports } drop; }; }"
+{ on n3 netctl migrate app n1 || :; touch "$TMP/ended"; } &
+has_answered() { cluster log n2 | has "app migrated to n1"; }
+wait_for "n2 answers" 10 has_answered
+
+step "n2 closes these connections and opens a new one"
+on n2 ss -K dst 10.77.0.3 >/dev/null
+has_ended() { on n2 netctl streams >/dev/null 2>&1 || :; [ -e "$TMP/ended" ]; }
+wait_for "the command ends" 5 has_ended

@@ -16,7 +16,7 @@ EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
 # netd's heap has the Raft log since the last snapshot, and each of its 16 worker threads keeps a malloc arena of 1 MB.
 MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 24,
-           "megabyte ssi-streams heap": 12, "megabyte ssi-streams other": 12}
+           "megabyte ssi-streams heap": 16, "megabyte ssi-streams other": 8}
 
 
 class Leaks:

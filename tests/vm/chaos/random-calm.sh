@@ -5,7 +5,7 @@
 # run as root.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
-export NETDIR=$TEST_O/vm
+export NETDIR=$VMDIR
 
 chaos 3 calm migrations=100 --lease 30 --user nobody --patience 120
 for node in n1 n2 n3; do

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Lists what the target's kernel must provide: the limits, interfaces and virtual files that a restore needs. */
+/* Lists what the target's kernel must provide: the limits, interfaces, ports and virtual files that a restore needs. */
+#include <arpa/inet.h>
 #include <limits.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "ckpt/check/check.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -14,13 +17,16 @@
 /* Hardly any node has lower limits, so smaller needs are not listed. */
 #define MAPPINGS_GRANTED 1024
 #define FDS_GRANTED	 1024
+#define PORTS_MAX	 1024 /* keeps the list within a message; the restore checks further ones */
+#define PIDS_GRANTED	 32768
+#define WORKER_PIDS	 1025 /* the supervisor reserves the highest PIDs of the namespace */
 /* CRIU has this many mappings and fds of its own in a process while it restores it. */
 #define CRIU_MAPPINGS 128
 #define CRIU_FDS      32
 
 struct kernel_needs {
 	json_t *list;
-	long mappings, fds, watches;
+	long mappings, fds, watches, ports, pid, huge_kib;
 };
 
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy)
@@ -66,9 +72,8 @@ static void add_virtual_file(json_t *list, const char *link)
 			   "make the program close it, or choose a node with the same devices and modules");
 }
 
-static void add_interface(json_t *list, const struct ckpt_fd *f)
+static void add_interface(json_t *list, int fd)
 {
-	_close_ int fd = fds_get(f);
 	char name[IFNAMSIZ] = "", path[64];
 	socklen_t len = sizeof(name);
 
@@ -78,6 +83,58 @@ static void add_interface(json_t *list, const struct ckpt_fd *f)
 	needs_path(list, path,
 		   "a socket is bound to this interface (SO_BINDTODEVICE), which the target node lacks",
 		   "give the interface the same name on both nodes");
+}
+
+/* Returns "tcp" or "udp" if the socket needs its port for itself, else NULL. */
+static const char *exclusive_protocol(int fd)
+{
+	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
+
+	if (sockopt_get(fd, SOL_SOCKET, SO_REUSEPORT))
+		return NULL;
+	if (protocol == IPPROTO_TCP && sockopt_get(fd, SOL_SOCKET, SO_ACCEPTCONN))
+		return "tcp";
+	return protocol == IPPROTO_UDP && sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
+			       !sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR)
+		       ? "udp"
+		       : NULL;
+}
+
+static void add_port(struct kernel_needs *k, int fd)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in four;
+		struct sockaddr_in6 six;
+	} at = {0};
+	socklen_t len = sizeof(at);
+	char key[32], address[INET6_ADDRSTRLEN];
+	const char *protocol;
+
+	if (getsockname(fd, &at.any, &len) < 0 ||
+	    (at.any.sa_family != AF_INET && at.any.sa_family != AF_INET6) || !at.four.sin_port ||
+	    !(protocol = exclusive_protocol(fd)) || k->ports++ >= PORTS_MAX)
+		return;
+	if (at.any.sa_family == AF_INET)
+		inet_ntop(AF_INET, &at.four.sin_addr, address, sizeof(address));
+	else if (IN6_IS_ADDR_V4MAPPED(&at.six.sin6_addr))
+		inet_ntop(AF_INET, &at.six.sin6_addr.s6_addr32[3], address, sizeof(address));
+	else
+		inet_ntop(AF_INET6, &at.six.sin6_addr, address, sizeof(address));
+	snprintf(key, sizeof(key), "&%u/%s", ntohs(at.four.sin_port), protocol);
+	if (!json_object_get(k->list, key))
+		json_object_set_new(k->list, key, json_pack("{s[]}", "bound"));
+	json_array_append_new(json_object_get(json_object_get(k->list, key), "bound"),
+			      json_pack("{ss sb}", "address", address, "only6",
+					sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) > 0));
+}
+
+static void add_socket(struct kernel_needs *k, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+
+	add_interface(k->list, fd);
+	add_port(k, fd);
 }
 
 static void add_fd(void *arg, const struct ckpt_fd *f)
@@ -91,9 +148,21 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
 		k->watches += count_lines(f->pid, info, "inotify wd:");
 	else if (S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket))
-		add_interface(k->list, f);
+		add_socket(k, f);
 	else if (S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode))
 		add_virtual_file(k->list, f->link);
+}
+
+static long huge_page_kib(void)
+{
+	_fclose_ FILE *file = fopen("/proc/meminfo", "re");
+	char line[128];
+	long kib = 2048;
+
+	while (file && fgets(line, sizeof(line), file))
+		if (sscanf(line, "Hugepagesize: %ld", &kib) == 1)
+			break;
+	return kib;
 }
 
 void needs_kernel(json_t *list, const pid_t *pids)
@@ -102,11 +171,16 @@ void needs_kernel(json_t *list, const pid_t *pids)
 
 	fds_each(pids, add_fd, &k);
 	for (; pids && *pids; pids++) {
-		long mappings = count_lines(*pids, "maps", "");
+		long mappings = count_lines(*pids, "maps", ""), pid = fds_inner_pid(*pids);
+		long huge_kib =
+			procfs_status(*pids, "HugetlbPages", 0, 0); /* processes may share the pages */
 
-		if (mappings > k.mappings)
-			k.mappings = mappings;
+		k.mappings = MAX(k.mappings, mappings);
+		k.pid = MAX(k.pid, pid);
+		k.huge_kib = MAX(k.huge_kib, huge_kib);
 	}
+	need_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
+	need_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
 	need_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
 	need_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
 	need_limit(list, "fs.inotify.max_user_watches", k.watches, 0);

@@ -1,11 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# nodes: 1
-# Verifies that a kill by the OOM killer is named as such, and that another kill is not.
+# nodes: 2
+# Verifies that a kill by the OOM killer is named as such, that another kill is not, and that a migration checks
+# the huge pages of its target.
 export CLUSTER=${TEST_TOP:?}/tests/vm/cluster
 . "$TEST_TOP/tests/net/lib.sh"
-cluster_up 1
-cluster_form 1
+cluster_up 2
+cluster_form 2
+long_lease
 last_line() { on n1 netctl logs "$1" 2>/dev/null | tail -n 1 | has "$2"; }
 
 on n1 ssi-run --detach --name other sleep 1000
@@ -17,3 +19,16 @@ wait_for "the cause in the program's log" 30 last_line hog "killed by the kernel
 on n1 netctl signal other KILL
 wait_for "the cause in the other log" 10 last_line other 'killed by signal 9'
 on n1 journalctl -u netd | has "hog was killed by the kernel's OOM killer"
+
+step "the target needs enough huge pages"
+on n1 sysctl -q vm.nr_hugepages=4
+on n1 ssi-run --detach --name huge python3 -uc 'import mmap, time
+MAP_HUGETLB = 0x40000
+memory = mmap.mmap(-1, 4 << 20, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | MAP_HUGETLB)
+memory.write(b"x" * len(memory))
+print("ready")
+time.sleep(1000)'
+wait_for "the program has its pages" 60 last_line huge ready
+assert_match "$(on n1 netctl migrate huge n2 --dry-run 2>&1 || :)" 'vm.nr_hugepages: n2: this limit is 0 .* needs 2'
+on n2 sysctl -q vm.nr_hugepages=4
+on n1 netctl migrate huge n2

@@ -24,6 +24,21 @@ only_on_n1()
 
 before_many-mappings() { lower_sysctl vm/max_map_count 1000; }
 remedy_many-mappings() { on n2 umount /proc/sys/vm/max_map_count; }
+before_high-pid() { lower_sysctl kernel/pid_max 32768; }
+remedy_high-pid() { on n2 umount /proc/sys/kernel/pid_max; }
+# rival SOCAT-ADDRESS: a program outside netssi binds port 7400 on n2.
+port_is_bound() { on n2 ss -Htula sport = :7400 | has 7400; }
+rival()
+{
+	on n2 pkill -KILL -x socat || :
+	on n2 socat -u "$1" /dev/null &
+	wait_for "a program on n2 has the port" 10 port_is_bound
+}
+before_taken-port() { rival TCP4-LISTEN:7400,bind=127.0.0.2; }
+remedy_taken-port() { on n2 pkill -KILL -x socat; }
+before_taken-udp-port() { rival UDP4-RECV:7400,bind=127.0.0.2; }
+remedy_taken-udp-port() { remedy_taken-port; }
+before_other-address() { before_taken-port; }
 before_many-watches() { lower_sysctl fs/inotify/max_user_watches 10; }
 remedy_many-watches() { on n2 umount /proc/sys/fs/inotify/max_user_watches; }
 before_missing-sysfs() { only_on_n1; }

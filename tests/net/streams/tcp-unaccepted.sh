@@ -107,8 +107,9 @@ done
 on n1 netctl migrate server n3 --dry-run
 
 step "a migration is rolled back after the dump"
-on n3 python3 -Sc 'import socket, time; s = socket.create_server(("", 7003)); time.sleep(1000) # rival' &
-has_port() { on n3 ss -Htln sport = :7003 | has 7003; }
+# The check does not see a socket that is only bound.
+on n3 python3 -Sc 'import socket, time; s = socket.socket(); s.bind(("", 7003)); open("/run/bound", "w"); time.sleep(1000) # rival' &
+has_port() { on n3 test -e /run/bound; }
 wait_for "a program on the target has one of the ports" 5 has_port
 assert_fails 1 on n1 netctl migrate server n3 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'Address already in use'

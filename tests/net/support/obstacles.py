@@ -219,6 +219,14 @@ def many_mappings():
     return idle()
 
 
+def high_pid():
+    with open("/proc/sys/kernel/ns_last_pid", "w") as last:
+        last.write("31900")
+    if not os.fork():
+        time.sleep(1000)
+    return idle()
+
+
 def many_watches():
     paths = ["/tmp/watched-%d" % i for i in range(20)]
     for path in paths:
@@ -341,6 +349,22 @@ def closed_connections():
 def bound_interface():
     s = socket.socket(type=socket.SOCK_DGRAM)
     s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lab0")
+    yield from idle()
+
+
+def taken_port():
+    s = socket.create_server(("", 7400))
+    yield from idle()
+
+
+def taken_udp_port():
+    s = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+    s.bind(("::", 7400))
+    yield from idle()
+
+
+def other_address():
+    s = socket.create_server(("127.0.0.3", 7400))
     yield from idle()
 
 

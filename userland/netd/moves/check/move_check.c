@@ -20,6 +20,7 @@
 #include "move_data.h"
 #include "move_kernel.h"
 #include "move_locks.h"
+#include "move_ports.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_service.h"
 #include "userland/lib/util/cleanup.h"
@@ -174,9 +175,11 @@ static void check_work(uv_work_t *work)
 			move_check_exists(job->refusals, path + 1, file);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
-		else if (!strchr("#@^", *path)) /* see move_data.h and move_program.h */
+		else if (!strchr("#@^&", *path)) /* see move_data.h, move_program.h and move_ports.h */
 			check_address(job->refusals, path);
 	}
+	if (*job->source) /* a restore reports the owner of a port itself */
+		move_check_ports(job->refusals, job->files, job->app);
 	move_data_check(&(struct move_data){job->data, job->files, job->app, job->source, job->data_there},
 			job->refusals, job->notes);
 }

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "move_ports.h"
+
+#include <limits.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "move_check.h"
+#include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/host/sockdiag.h"
+
+struct search {
+	json_t *refusals, *files;
+	/* ssi-streams shares netd's cgroup, and gives its reservations up. An earlier copy may still be exiting. */
+	uint64_t netd, app;
+};
+
+static uint64_t cgroup_id(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) < 0 ? 0 : st.st_ino;
+}
+
+static uint64_t own_cgroup(void)
+{
+	_procfs_ struct procfs file = procfs_open(getpid(), "cgroup");
+	char path[PATH_MAX] = "";
+
+	while (procfs_next_line(&file))
+		if (!strncmp(file.line, "0::", 3))
+			snprintf(path, sizeof(path), "%s%s", cgroup_root() ?: "", file.line + 3);
+	return cgroup_id(path);
+}
+
+static bool covers(const struct ipaddr *bound, bool only6, const struct ipaddr *other)
+{
+	return ipaddr_equal(bound, other) || (ipaddr_any(bound) && (bound->family == other->family ||
+								    (bound->family == DIP_INET6 && !only6)));
+}
+
+static void check_socket(void *arg, const struct sockdiag_sock *s)
+{
+	const char *protocol = s->proto == IPPROTO_TCP ? "tcp" : "udp";
+	char key[32], remedy[128];
+	struct search *search = arg;
+	struct ipaddr wanted;
+	json_t *need;
+	size_t i;
+
+	if (s->cgroup == search->netd || s->cgroup == search->app)
+		return;
+	snprintf(key, sizeof(key), "&%u/%s", s->port, protocol);
+	json_array_foreach(json_object_get(json_object_get(search->files, key), "bound"), i, need)
+	{
+		if (!ipaddr_parse(field_text(need, "address"), &wanted) ||
+		    !(covers(&wanted, field_true(need, "only6"), &s->addr) ||
+		      covers(&s->addr, s->only6, &wanted)))
+			continue;
+		snprintf(remedy, sizeof(remedy),
+			 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol,
+			 s->port);
+		move_refuse(search->refusals, key + 1, remedy,
+			    "another program has this port on the target node");
+		json_object_del(search->files, key);
+		return;
+	}
+}
+
+void move_check_ports(json_t *refusals, json_t *files, const char *app)
+{
+	struct search search = {refusals, files, own_cgroup(), 0};
+	struct sockdiag *diag;
+	char path[PATH_MAX];
+
+	if (sockdiag_open(&diag) < 0)
+		return;
+	app_cgroup_path(app, path);
+	search.app = cgroup_id(path);
+	sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, check_socket, &search);
+	sockdiag_dump(diag, IPPROTO_UDP, SOCKDIAG_UDP, check_socket, &search);
+	sockdiag_close(diag);
+}

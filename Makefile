@@ -77,14 +77,14 @@ help:
 	@echo 'make                 build everything'
 	@echo 'sudo make demo       live-migrate a server behind a virtual IP, in VMs (KEEP=1 leaves them running)'
 	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
-	@echo 'sudo make check-full run check and the long tests (hours); RESUME=1 continues after an interruption or a failure'
+	@echo 'sudo make check-full run all tests at full size (hours); RESUME=1 continues after an interruption or a failure'
 	@echo 'make check-unit      run the unit tests (seconds)'
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
 	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
-	@echo 'sudo make soak       run 3,000 random migrations and 500 random faults under checking clients (SEED=N)'
-	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=1 per fuzzer)'
-	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|steer|kddm|dip|migrate|stream|groups|idle|plan|balance|exec|image|short_circuit|tmpfiles'
+	@echo 'sudo make soak       run the long repetitions, such as 3,000 random migrations and 500 random faults (hours; SEED=N)'
+	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=N per fuzzer)'
+	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|groups|idle|plan|balance|exec|image|short_circuit|tmpfiles'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
 	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files'
@@ -102,7 +102,7 @@ tree:
 	@TREE='$(TREE)' scripts/tree build
 
 clean:
-	$(Q)! [ -d $(O)/vm ] || [ ! -x tests/vm/cluster ] || VMDIR=$(O)/vm tests/vm/cluster down --quiet
+	$(Q)for dir in $(wildcard $(O)/vm $(O)/vms/*); do VMDIR=$$dir tests/vm/cluster down --quiet; done
 	$(Q)[ ! -d $(O) ] || find $(O) -mindepth 1 -maxdepth 1 ! -name 'tree*' ! -name 'o-*' -exec rm -rf --one-file-system {} +
 
 distclean: clean
@@ -175,8 +175,6 @@ VM_TESTS :=
 DEBUG_TESTS :=
 BENCH_SUITES :=
 FULL_TESTS :=
-FULL_UNIT_TESTS :=
-FULL_FUZZ_TESTS :=
 FULL_NET_TESTS :=
 FULL_VM_TESTS :=
 FUZZERS :=
@@ -313,23 +311,26 @@ check-vm: all stage
 check-debug: all debug-stage
 	$(need_root)
 	@echo "check-debug: VMs running $$(cat $(DEBUG)/release) with KASAN, UBSAN, lockdep, kmemleak, fault injection; any kernel report fails the test"
-	@SLOW=6 SLACK=30 NODES=2 KERNEL_DIR=$(DEBUG) STAGE=$(DEBUG)/stage NODE_MEMORY=1600 CLIENT_MEMORY=1200 CLIENT_CPUS=2 BOOT_SECONDS=900 \
+	@LANES=1 SLOW=6 SLACK=30 NODES=2 KERNEL_DIR=$(DEBUG) STAGE=$(DEBUG)/stage NODE_MEMORY=1600 CLIENT_MEMORY=1200 CLIENT_CPUS=2 BOOT_SECONDS=900 \
 		$(RUN) vm $(call pick,$(DEBUG_TESTS))
 check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 	$(need_root)
-	@$(RUN) lint scripts/lint unit $(UNIT_TESTS) fuzz tests/fuzz/run.sh net $(NET_TESTS) vm $(VM_TESTS)
-# Run `check`, then repeat some tests at full size and run the long ones. With TESTS="a b", run only those
-# tests and skip `check`. With RESUME=1, omit the long tests that have passed since the last run without it.
+	@$(RUN) vm $(VM_TESTS) lint scripts/lint unit $(UNIT_TESTS) net $(NET_TESTS) fuzz tests/fuzz/run.sh
+# Run the tests of `check` at full size, and the long tests. With TESTS="a b", run only those tests. With
+# RESUME=1, omit the tests that have passed since the last run without it.
 PASSED = $(O)/check-full.passed
-check-full: $$(if $$(TESTS),all stage $$(UNIT_TESTS) $$(FUZZERS),check) $(RELEASES:%=$(O)/%/built)
+both = $(call pick,$1 $(filter-out $1,$2))
+check-full: all stage $$(UNIT_TESTS) $$(FUZZERS) $$(if $$(TESTS),,$$(LINT)) $(RELEASES:%=$(O)/%/built)
 	$(need_root)
 	@$(if $(RESUME)$(TESTS),,rm -f $(PASSED))
-	@FULL=1 $(RUN) $(if $(TESTS),,--passed $(PASSED)) unit $(call pick,$(FULL_UNIT_TESTS)) fuzz $(call pick,$(FULL_FUZZ_TESTS)) \
-		net $(call pick,$(FULL_NET_TESTS)) vm $(call pick,$(FULL_VM_TESTS)) full $(call pick,$(FULL_TESTS))
-# The long runs of the randomised test; see tests/chaos/README.md.
-soak: all stage
+	@FULL=1 $(RUN) $(if $(TESTS),,--passed $(PASSED) lint scripts/lint) vm $(call both,$(FULL_VM_TESTS),$(VM_TESTS)) \
+		full $(call pick,$(FULL_TESTS)) net $(call both,$(FULL_NET_TESTS),$(NET_TESTS)) \
+		unit $(call pick,$(UNIT_TESTS)) fuzz $(call pick,tests/fuzz/run.sh)
+# Run the tests that have long repetitions at their largest size.
+soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)
-	@SOAK=1 $(RUN) net $(call pick,tests/net/chaos/calm.sh tests/net/chaos/storm.sh)
+	@FULL=1 SOAK=1 $(RUN) vm $(call pick,$(SOAK_VM_TESTS)) net $(call pick,$(SOAK_NET_TESTS)) \
+		full $(call pick,tests/full/simulation.sh) fuzz $(call pick,tests/fuzz/run.sh)
 demo: all stage
 	$(need_root)
 	@tests/vm/demo

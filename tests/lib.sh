@@ -13,6 +13,11 @@
 #   fail MESSAGE                     print the message and source location, and end the test
 #   skip WHAT                        skip the test; WHAT names the missing prerequisite
 #   full                             succeed under `make check-full`, where tests run at full size
+#   by_size CHECK FULL SOAK          print the value for `make check`, `check-full` or `soak`
+#   waive WHY                        omit an assertion that a slow machine has made meaningless. The
+#                                    test continues, and counts as skipped unless it fails
+#   parts NAME...                    set the array PARTS to the parts that should run. With the
+#                                    directive "# parts", the runner starts the script once for each
 #   need PROGRAM...                  skip the test unless these programs are installed
 #   layer PACKAGE...                 add check-full packages (mk/packages.txt) as an overlay to
 #                                    the nodes that are created afterwards
@@ -25,6 +30,8 @@ set -euo pipefail
 
 TEST_NAME=$(basename "$0" .sh)
 case $0 in *tests/net/*/*) TEST_NAME=$(basename "$(dirname "$0")")-$TEST_NAME ;; esac
+# A test that runs beside another variant of itself needs its own directories.
+TEST_NAME+=${TEST_VARIANT:+-$TEST_VARIANT}
 TEST_TOP=${TEST_TOP:-$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)}
 TEST_O=${O:-build}
 case $TEST_O in /*) ;; *) TEST_O=$TEST_TOP/$TEST_O ;; esac
@@ -32,7 +39,7 @@ VMDIR=${VMDIR:-$TEST_O/vm}
 case $VMDIR in /*) ;; *) VMDIR=$TEST_TOP/$VMDIR ;; esac
 PATH=$TEST_O/bin:$PATH
 _at_exit=()
-_said='' _running=''
+_said='' _running='' _waived=''
 
 _place()
 {
@@ -57,6 +64,7 @@ _ended()
 	for ((i = ${#_at_exit[@]} - 1; i >= 0; i--)); do
 		eval "${_at_exit[i]}"
 	done
+	[ $rc != 0 ] || [ -z "$_waived" ] || skip "a faster machine: $_waived"
 	exit $rc
 }
 
@@ -64,7 +72,18 @@ fail() { _said=1; echo "FAIL $(_place): $*" >&2; exit 1; }
 skip() { echo "needs $*"; exit 77; }
 step() { echo "== $*"; }
 full() { [ "${FULL-}" = 1 ]; }
+by_size() { if [ "${SOAK-}" = 1 ]; then echo "$3"; elif full; then echo "$2"; else echo "$1"; fi; }
+waive() { _waived=$*; }
 at_exit() { _at_exit+=("$*"); }
+
+# The runner asks for the list with PART='?'.
+parts()
+{
+	[ "${PART-}" != '?' ] || { printf '%s\n' "$@"; exit 0; }
+	PARTS=("$@")
+	[ -z "${PART-}" ] || PARTS=("$PART") TEST_NAME+=-${PART//\//-}
+	unset PART
+}
 
 need()
 {

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0
-# Long-running tests. The simulation is seeded and resumes after an interruption.
+# Long-running tests.
 FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh headers.sh simulation.sh)
-FULL_UNIT_TESTS += $(O)/tests/kddm_cluster_test
-FULL_FUZZ_TESTS += tests/fuzz/run.sh
+
+# The tests that `make soak` runs with more repetitions.
+SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm images/servers state/stress-ng \
+	servers/common servers/java servers/locks servers/ssh)
+SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
 # Unit tests. Each component lists its tests in a separate makefile fragment.
 include $(filter-out tests/unit/build.mk,$(sort $(wildcard tests/unit/*.mk)))
-UNIT_TESTS += tests/unit/arrows.sh
+UNIT_TESTS += tests/unit/arrows.sh tests/unit/runner.sh
 $(call gtest,procfs_test,tests/unit/procfs_test.cc,)

@@ -7,7 +7,10 @@ BACKPORT=$TEST_O/layer/kernel-backport
 # The packages are unpacked, not installed, so that they replace no package of the stable release.
 fetch_kernel()
 {
-	local state=$BACKPORT.new/apt options version
+	local state=$BACKPORT.new/apt options version lock
+	# Tests change the layer, so the lock is held until the test ends.
+	exec {lock}>"$TEST_O/backport.lock"
+	flock "$lock"
 	[ ! "$BACKPORT" -nt /.netssi-tree ] || return 0
 	rm -rf --one-file-system "$BACKPORT" "$BACKPORT.new"
 	mkdir -p "$state/lists/partial"

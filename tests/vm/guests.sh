@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# guests: left as they came
 # Tests the VM infrastructure that the other tests rely on: resumed guests, command execution, networking,
 # /share and persistent state.
 . "${TEST_TOP:?}/tests/lib.sh"

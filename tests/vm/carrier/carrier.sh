@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: client
-# guests: left as they came
 # Tests the in-kernel stream relay (carriers) of the dynstream module in one guest: every operation,
 # filters, fuzzed ioctls and frames, allocation failures, simulated migrations, and both sides closing
 # concurrently. It also verifies that the module cannot be unloaded while in use and that /proc lists its

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: client
-# guests: left as they came
 # Verifies that the TCP bypass serves reads with MSG_WAITALL, with the same results as plain TCP.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 same_share

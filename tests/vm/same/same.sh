@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # nodes: client
-# guests: left as they came
 # Verifies that programs cannot distinguish the local TCP bypass from plain TCP, and that no data is lost.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 same_share

@@ -1,0 +1,43 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies how tests/run schedules, splits, resumes and reports tests, with scripts that stand in for tests.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/lib.sh"
+tmpdir
+unset KEEP V
+export O=$TMP/out LANES=3 DIR=$TMP
+
+# script NAME DIRECTIVE CODE
+script()
+{
+	printf '#!/bin/bash\n# %s\n. "$TEST_TOP/tests/lib.sh"\n%s\n' "$2" "$3" >"$TMP/$1.sh"
+	chmod +x "$TMP/$1.sh"
+}
+
+run() { "$TEST_TOP/tests/run" --log "$TMP/log" "$@" | tee "$TMP/output" >&2; }
+summary() { tail -n 1 "$TMP/output"; }
+
+step "a cluster of guests runs beside one other test, but not beside another cluster"
+for name in one two; do
+	script $name 'nodes: 0' 'mkdir "$DIR/cluster"; echo "$VMDIR" >>"$DIR/vmdirs"
+		wait_for "the other test" 20 test -e "$DIR/other"; rmdir "$DIR/cluster"'
+done
+script other '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"; touch "$DIR/other"'
+run net "$TMP/other.sh" vm "$TMP"/{one,two}.sh
+assert_eq "$(sort "$TMP/vmdirs" | xargs)" "$O/vms/one $O/vms/two"
+
+step "each part is a test, and a resumed run repeats only the part that failed"
+script split parts 'parts a b/c; echo "${PARTS[*]}" >>"$DIR/parts"; [ "${PARTS[0]}" = a ] || test -e "$DIR/fixed"'
+assert_fails 1 run --passed "$TMP/passed" net "$TMP/split.sh"
+assert_eq "$(summary)" "1 passed, 1 failed, 0 skipped"
+assert grep -q '^FAIL net/split-b-c ' "$TMP/output"
+touch "$TMP/fixed"
+run --passed "$TMP/passed" net "$TMP/split.sh"
+assert_eq "$(sort "$TMP/parts" | xargs)" "a b/c b/c"
+
+step "a waived assertion counts as a skip, unless the test fails later"
+script waives '' 'waive "it was slow"'
+script fails '' 'waive "it was slow"; false'
+assert_fails 1 run net "$TMP"/{waives,fails}.sh
+assert_eq "$(summary)" "0 passed, 1 failed, 1 skipped"
+assert grep -qx 'skip net/waives: needs a faster machine: it was slow' "$TMP/output"

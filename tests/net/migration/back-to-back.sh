@@ -38,6 +38,7 @@ wait_for "the second request" 30 requested
 on n1 pkill -CONT -x ssi-run
 wait $first $second
 cat "$TMP/second"
-# On an overloaded machine, the removal can take longer than a migration waits.
-grep -q 'migrated to n3' "$TMP/second" || [ $(($(cat "$TMP/ended") - began)) -ge $WAITS_MS ] ||
-	fail "the second migration was refused without waiting"
+if ! grep -q 'migrated to n3' "$TMP/second"; then
+	[ $(($(cat "$TMP/ended") - began)) -ge $WAITS_MS ] || fail "the second migration was refused without waiting"
+	waive "the removal of the first record took longer than a migration waits"
+fi

@@ -41,7 +41,11 @@ for to in n3 n1 n2 n3; do
 	before=$(sent_again)
 	on n1 netctl migrate redis-server $to -j | tee "$TMP/move"
 	# A stall shorter than the peers' 200 ms retransmission timeout must cause no retransmissions.
-	! full || [ "$(jq '.[0].stall_ms' "$TMP/move")" -ge 150 ] || assert_eq "$(sent_again)" "$before" "segments sent again"
+	if full && [ "$(jq '.[0].stall_ms' "$TMP/move")" -ge 150 ]; then
+		waive "a stall of 150 ms or more can cause retransmissions"
+	elif full; then
+		assert_eq "$(sent_again)" "$before" "segments sent again"
+	fi
 	for n in n1 n2 n3; do
 		wait_get $n "ports :6379" '.[0].node' $to
 	done

@@ -113,9 +113,11 @@ wait_for "the program ignores SIGTERM" 20 starts_are stubborn 1
 healthy_on stubborn n1
 on n1 touch /run/sick
 wait_get n1 'apps stubborn' '.[0].health' failing
-if on n1 netctl migrate stubborn n3; then # On a very slow machine, SIGKILL comes first.
+if on n1 netctl migrate stubborn n3; then
 	wait_for "the restart" 30 starts_are stubborn 2
 	healthy_on stubborn n3
+else
+	waive "the program was killed before it could migrate"
 fi
 on n1 rm /run/sick
 

@@ -35,7 +35,7 @@ build()
 arrows || fail "the sources themselves: $(cat "$TMP/said")"
 read -ra rooms < <(sed -n "s/^NETD_LAYERS='\(.*\)'/\1/p" scripts/check-arrows)
 [ ${#rooms[@]} -gt 10 ] || fail "rooms: ${rooms[*]}"
-for ((i = 1; i < ${#rooms[@]}; i++)); do
+for ((i = 1; i < ${#rooms[@]}; i += $(by_size 6 1 1))); do
 	upper=${rooms[i]} lower=${rooms[i - 1]}
 	plant "$upper" "$lower"
 	build

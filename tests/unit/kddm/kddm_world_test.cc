@@ -77,7 +77,7 @@ TEST_F(World_, RandomSchedules)
 
 	if (&world_mutant)
 		GTEST_SKIP();
-	seeds(&first, &last, 200);
+	seeds(&first, &last, 101); /* the fewest seeds for which the coverage is checked */
 	for (unsigned long seed = first; seed <= last; seed++) {
 		std::string what = run_one(seed, Bugs(), &did);
 

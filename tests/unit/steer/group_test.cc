@@ -478,7 +478,9 @@ TEST(Group, DirectorBypassesFailedBackend)
 
 TEST(Group, FalseAlarmsWithDirectorBreakNoConnection)
 {
-	for (unsigned seed = 1; seed <= 40 && !HasFatalFailure(); seed++) {
+	const unsigned seeds = getenv("FULL") ? 40 : 8;
+
+	for (unsigned seed = 1; seed <= seeds && !HasFatalFailure(); seed++) {
 		Cluster c(seed);
 		uint16_t missed = 1 + c.rnd() % 4;
 

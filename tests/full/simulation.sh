@@ -1,23 +1,19 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 14400
-# Run the cluster simulation (tests/unit/kddm/kddm_world.h) with SCHEDULES (default 5000) random schedules,
-# starting at seed SEED (default 1000). An interrupted run resumes where it stopped, unless these settings
-# change.
+# timeout: 1800
+# parts
+# Run the cluster simulation (tests/unit/kddm/kddm_world.h) with SCHEDULES random schedules (default 1000, or
+# 5000 in soak), starting at seed SEED (default 1000). A part is a range of seeds.
 . "${TEST_TOP:?}/tests/lib.sh"
-first=${SEED:-1000} count=${SCHEDULES:-5000} step=50
-state=$TEST_O/full/simulation
-mkdir -p "${state%/*}"
-read -r was next 2>/dev/null <"$state" || was='' next=''
-[ "$was" = "$first+$count" ] || next=$first
-end=$((first + count))
-echo "seeds $next to $((end - 1))"
-while [ "$next" -lt $end ]; do
-	WORLD_SEEDS=$next-$((next + step - 1)) "$TEST_O/tests/kddm_world_test" \
-		--gtest_filter='*RandomSchedules' >"$state.log" 2>&1 ||
-		{ tail -n 40 "$state.log"; fail "a schedule failed, see $state.log for its seed"; }
-	next=$((next + step))
-	echo "$first+$count $next" >"$state"
-	echo "schedules done: $((next - first)) of $count"
+first=${SEED:-1000}
+last=$((first + ${SCHEDULES:-$(by_size 1000 1000 5000)} - 1))
+BATCH=250 # RandomSchedules asserts that every kind of fault occurs only in a run of more than 100 seeds.
+
+ranges=()
+for ((seed = first; seed <= last; seed += BATCH)); do
+	ranges+=("$seed-$((seed + BATCH <= last ? seed + BATCH - 1 : last))")
 done
-rm -f "$state"
+parts "${ranges[@]}"
+for range in "${PARTS[@]}"; do
+	WORLD_SEEDS=$range "$TEST_O/tests/kddm_world_test" --gtest_filter='*RandomSchedules'
+done

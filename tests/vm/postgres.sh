@@ -5,11 +5,11 @@
 # layer: postgresql
 # Migrates Debian's PostgreSQL service, set up with `netctl unit`, together with its data directory while
 # pgbench runs. No connection may break, and no acknowledged transaction may be lost or duplicated. Before
-# each of the first nine migrations, packages are upgraded under the running server. MOVES=3 shortens the
-# test.
+# each of the first nine migrations, packages are upgraded under the running server. MOVES sets the number
+# of migrations (default 3, or 21 in soak).
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-: "${MOVES:=21}"
+: "${MOVES:=$(by_size 3 3 21)}"
 . "$TEST_TOP/tests/net/support/programs.sh"
 unit=postgresql@17-main app=postgresql-17-main
 conf=/etc/postgresql/17/main data=/var/lib/postgresql/17/main bin=/usr/lib/postgresql/17/bin

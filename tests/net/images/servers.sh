@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
-# Migrate servers from a registry MIGRATIONS times each (default 100) under checking clients. The registry runs
-# on n1's loopback interface and requires a password. SERVERS selects among redis, nginx, busybox and postgres.
+# Migrate servers from a registry MIGRATIONS times each (default 6, or 100 in soak) under checking clients. The
+# registry runs on n1's loopback interface and requires a password. SERVERS selects among redis, nginx, busybox
+# and postgres.
 # The servers remain root on a host that cannot migrate other users' processes; see tests/vm/images.sh.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
-: "${SERVERS:=redis nginx busybox postgres}" "${MIGRATIONS:=100}"
+: "${SERVERS:=redis nginx busybox postgres}" "${MIGRATIONS:=$(by_size 6 6 100)}"
 [ -n "${CLUSTER-}" ] || layer docker-registry postgresql
 cluster_up 2
 cluster_vip 2

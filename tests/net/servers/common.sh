@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
 # Verifies that real servers migrate repeatedly under load from real clients, without connection resets,
-# corrupt data or lost requests. Set PROGRAMS="redis nginx" MOVES=6 for a shorter run.
+# corrupt data or lost requests. Set PROGRAMS="redis nginx" for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/programs.sh"
 : "${PROGRAMS:=redis nginx iperf udp python}"

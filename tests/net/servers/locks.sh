@@ -6,7 +6,7 @@
 # for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer apache2-bin python3-lmdb
-: "${PROGRAMS:=lmdb apache}" "${MOVES:=30}"
+: "${PROGRAMS:=lmdb apache}" "${MOVES:=$(by_size 9 9 30)}"
 . "$TEST_TOP/tests/net/support/programs.sh"
 cluster_up
 cluster_vip

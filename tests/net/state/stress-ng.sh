@@ -1,10 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 3600
-# Migrates each stressor in stress-ng.table five times while `stress-ng --verify` checks its own results. A
-# stressor must pass, or be refused by --dry-run for the reason in the table. Set STRESSORS="pipe sem" to
-# select stressors, and ROUTE="" to see whether they pass without migrations.
+# timeout: 1800
+# parts
+# Migrates each stressor in stress-ng.table twice (five times in soak) while `stress-ng --verify` checks its own
+# results. A stressor must pass, or be refused by --dry-run for the reason in the table. Set STRESSORS="pipe sem"
+# to select stressors, and ROUTE="" to see whether they pass without migrations. A part is a range of initials.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+parts a-l m-r s t-z
 need stress-ng
 cluster_up
 cluster_vip
@@ -85,7 +87,7 @@ try()
 	if [ "$kind" = '!' ]; then
 		wait_for "--dry-run refuses with '$reason'" 10 refused_for "$reason"
 	else
-		for to in ${ROUTE-n2 n3 n1 n3 n2}; do
+		for to in ${ROUTE-n2 n3 $(by_size '' '' 'n1 n3 n2')}; do
 			migrate $to "$reason"
 			works
 		done
@@ -93,7 +95,8 @@ try()
 	finish
 }
 
-selected() { [[ " ${STRESSORS:-$name} " = *" $name "* ]]; }
+initials=$(printf %s "${PARTS[@]}")
+selected() { [[ " ${STRESSORS:-$name} " = *" $name "* && $name = [$initials]* ]]; }
 
 failed=
 while read -r -u 3 line; do

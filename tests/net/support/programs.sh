@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 #
 # Helpers for tests that repeatedly migrate real programs under load. They need tests/net/lib.sh,
-# `cluster_up` and `tmpdir`. MOVES sets the number of migrations (default 20). UPGRADES=1 simulates a
-# package upgrade before each migration, with different file contents on each node.
+# `cluster_up` and `tmpdir`. MOVES sets the number of migrations (default 6, or 20 in soak). UPGRADES=1
+# simulates a package upgrade before each migration, with different file contents on each node.
 #
 #   round APP [HOOK]  migrate APP to the next node MOVES times, running HOOK after each migration
 #   load NAME CMD...  run CMD on the client; it must keep running until /run/over exists
@@ -12,7 +12,7 @@
 #   port_open PORT    succeed if PORT on $VIP accepts connections
 #   files             create the random files /srv/www/large and small, identical on all nodes
 #   web_loads PORT    download those files in a loop and verify them
-: "${MOVES:=20}" "${UPGRADES:=}"
+: "${MOVES:=$(by_size 6 6 20)}" "${UPGRADES:=}"
 LOADS=()
 
 # upgrade NODE APP: replace every packaged file that APP has mapped with a modified copy. This includes the

@@ -2,9 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # nodes: client
-# guests: left as they came
 # Tests the dip module without netd. Its verdicts are compared with those of dip_steer(), XDP and tc, on all
-# test vectors and on PACKETS random packets (one million in a full run). Further tests cover fragments,
+# test vectors and on PACKETS random packets (one million in soak). Further tests cover fragments,
 # invalid requests, namespaces, and loading and unloading under traffic. FILTER is a Google Test filter.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -23,7 +22,7 @@ if [ "${SLOW:-1}" != 1 ]; then
 	on client sh -c 'mountpoint -q /sys/kernel/debug || mount -t debugfs debugfs /sys/kernel/debug
 		cd /sys/kernel/debug; for f in failslab fail_page_alloc; do echo 0 >$f/verbose; echo N >$f/ignore-gfp-wait; done'
 elif full; then
-	packets=1000000 tests='-*.NoMemory'
+	packets=$(by_size 0 100000 1000000) tests='-*.NoMemory'
 fi
 step "verdict comparison and module-specific tests"
 # Limit ASan's quarantine of freed memory, because the guest has little RAM.

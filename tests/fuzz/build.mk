@@ -27,8 +27,8 @@ $(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_
 $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c \
 	userland/lib/util/log.c,-ljansson)
 $(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
-$(call fuzzer,supervisors,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson \
-	-luv)
+$(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c userland/lib/util/jsonline.c \
+	userland/lib/util/log.c,-ljansson -luv)
 $(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)

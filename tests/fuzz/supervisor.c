@@ -45,6 +45,9 @@ void app_terminate(void)
 void claim_started(bool ports_full)
 {
 }
+void health_end_wanted(void)
+{
+}
 void health_request(const char *op)
 {
 	(void)strlen(op);

@@ -15,9 +15,9 @@ $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/datadir/data.c $(wildca
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
 $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/move_steps.c \
-	userland/netd/apps/steps.c userland/netd/ctl/answer.c,-ljansson -luv)
+	userland/netd/apps/steps.c userland/netd/host/later.c userland/netd/ctl/answer.c,-ljansson -luv)
 $(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/moves/move_converge.c,)
-$(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c,-ljansson -luv)
+$(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c userland/netd/host/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_lazy_test,tests/unit/ckpt/ckpt_lazy_test.cc ckpt/memory/lazy.c ckpt/memory/pagemap.c \
 	ckpt/memory/areas.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,)

@@ -15,7 +15,7 @@ extern "C" {
 
 namespace {
 
-const kddm_type plain = {40, "plain", 0, nullptr, false, nullptr};
+const kddm_type plain = {.id = 40, .name = "plain"};
 
 /* Transfer the objects of a failed owner to node 1 instead of removing them. */
 void inherit(kddm *k, const kddm_object *obj, uint32_t node)
@@ -23,7 +23,7 @@ void inherit(kddm *k, const kddm_object *obj, uint32_t node)
 	if (obj->owner == node)
 		kddm_apply_put(k, 41, obj->key, obj->key_len, obj->value, obj->value_len, 1);
 }
-const kddm_type inherited = {41, "inherited", 0, inherit, true, nullptr};
+const kddm_type inherited = {.id = 41, .name = "inherited", .on_death = inherit, .on_death_any = true};
 
 struct Outcome {
 	uint64_t seq, index;

@@ -19,7 +19,7 @@ extern "C" {
 struct Lamp {
 	uint32_t on;
 };
-inline const kddm_type lamps_type = {50, "lamps", sizeof(uint32_t), nullptr, false, nullptr};
+inline const kddm_type lamps_type = {.id = 50, .name = "lamps", .key_len = sizeof(uint32_t)};
 
 class PlayedCore : public testing::Test {
       public:

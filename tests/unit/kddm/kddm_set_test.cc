@@ -12,7 +12,7 @@ extern "C" {
 
 namespace {
 
-const kddm_type any_type = {40, "any", 0, nullptr, false, nullptr};
+const kddm_type any_type = {.id = 40, .name = "any"};
 
 std::string text(const void *p, size_t n)
 {

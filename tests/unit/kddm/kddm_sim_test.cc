@@ -25,7 +25,7 @@ extern "C" {
 
 namespace {
 
-const kddm_type plain = {40, "plain", 0, nullptr, false, nullptr};
+const kddm_type plain = {.id = 40, .name = "plain"};
 constexpr uint32_t NODES = 4;
 
 struct Sim;

@@ -8,8 +8,8 @@
 
 #include "kddm_world.h"
 
-static const kddm_type port_type = {40, "port", 4, nullptr, false, nullptr};
-static const kddm_type note_type = {41, "note", 0, nullptr, false, nullptr};
+static const kddm_type port_type = {.id = 40, .name = "port", .key_len = 4};
+static const kddm_type note_type = {.id = 41, .name = "note"};
 
 /* A unique value that identifies the writing node, its incarnation and the write. */
 struct Value {

@@ -21,19 +21,19 @@ struct Freeze : testing::Test {
 		work.mappings = 25;
 		work.memory = MB / 5;
 	}
-	freeze estimate()
+	freeze_time estimate()
 	{
 		return freeze_time_estimate(&work, &nodes, &history);
 	}
 	std::string dominant()
 	{
-		freeze d = estimate();
+		freeze_time d = estimate();
 
 		return freeze_time_part_name(freeze_time_dominant(&d));
 	}
 	void measure(double ms)
 	{
-		freeze d = estimate();
+		freeze_time d = estimate();
 
 		freeze_time_learn(&history, &d, ms);
 	}
@@ -60,7 +60,7 @@ TEST_F(Freeze, NamesTheLargestPart)
 TEST_F(Freeze, PartsAddUp)
 {
 	work.connections = work.descriptors = 100;
-	freeze d = estimate();
+	freeze_time d = estimate();
 	double sum = 0;
 
 	for (double ms : d.part_ms)
@@ -72,7 +72,7 @@ TEST_F(Freeze, FastPathAndPreCopyShortenIt)
 {
 	work.connections = 10000;
 	work.memory = 500 * MB;
-	freeze before = estimate();
+	freeze_time before = estimate();
 
 	work.fast_path = true;
 	std::swap(work.memory, work.copied_memory);
@@ -151,7 +151,7 @@ TEST_F(Freeze, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 
 TEST_F(Freeze, LearnsNothingWithoutAnEstimate)
 {
-	freeze none = {};
+	freeze_time none = {};
 	double before = estimate().ms;
 
 	freeze_time_learn(&history, &none, 100);

@@ -10,14 +10,11 @@ extern "C" {
 static std::string notes(const char *used, const char *online)
 {
 	json_t *want = json_loads(used, 0, nullptr), *have = json_loads(online, 0, nullptr);
-	json_t *list = json_array(), *refusals = json_array(), *note;
+	json_t *list = json_array(), *note;
 	std::string reasons;
 	size_t i;
 
-	move_placement_check(refusals, list, want, have);
-	if (json_array_size(refusals))
-		reasons = "refused";
-	json_decref(refusals);
+	move_placement_check(list, want, have);
 	json_array_foreach(list, i, note) reasons += json_string_value(json_object_get(note, "reason"));
 	json_decref(want);
 	json_decref(have);
@@ -49,9 +46,6 @@ TEST(Placement, ThisNodeHasTheCpuThatRunsTheTest)
 
 TEST(Placement, ReportsATargetOfAnEarlierRelease)
 {
-	EXPECT_NE(std::string::npos, notes("{}", "").find("earlier release"));
-	EXPECT_EQ("refused", notes(R"({"protection": "locks"})", ""));
-	EXPECT_EQ("", notes(R"({"protection": "locks"})", "{}"));
 	EXPECT_NE(std::string::npos, notes(R"({"unix_peers": true})", "{}").find("SO_PEERCRED"));
 	EXPECT_EQ("", notes(R"({"unix_peers": true})", R"({"unix_peers": true})"));
 }

@@ -63,11 +63,11 @@ STEP(notice, nullptr, nullptr);
 STEP(ready, nullptr, "not ready");
 STEP(stream, nullptr, "no stream");
 STEP(await, nullptr, nullptr);
-STEP(still, nullptr, "not still");
+STEP(freeze_early, nullptr, "not still");
 STEP(hold, nullptr, "not held");
 STEP(held, nullptr, "not held");
 STEP(dump, nullptr, "not dumped");
-STEP(stay, nullptr, "no flows");
+STEP(pin_flows, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
 bool move_fastpath_agree(struct steps *, json_t *, uint32_t)
@@ -198,11 +198,11 @@ TEST_F(MoveSteps, RunInOrder)
 						   "ready",
 						   "stream",
 						   "await",
-						   "still",
+						   "freeze_early",
 						   "hold",
 						   "held",
 						   "dump",
-						   "stay",
+						   "pin_flows",
 						   "send"}));
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
 }

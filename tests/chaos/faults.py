@@ -81,7 +81,8 @@ WITHOUT_LEASE_EXPIRY = (disk_full, run_full)
 def inject(world, rng, fault, name, lease):
     """Apply a fault, usually to the source or the target of a migration that has just begun."""
     running = world.locate()
-    app = "db" if fault is disk_full and "db" in running else world.some_app(rng, running)
+    databases = sorted({"db", "store"}.intersection(running))
+    app = rng.choice(databases) if fault is disk_full and databases else world.some_app(rng, running)
     target = world.other_node(rng, app)
     node = rng.choice([running.get(app, target), target])
     is_short = fault in WITHOUT_LEASE_EXPIRY or rng.random() < SHORT_SHARE

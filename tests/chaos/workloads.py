@@ -4,11 +4,13 @@ import dataclasses
 import os
 
 from cluster import REMOTE
+from journal import until
 from remote import servers
 from world import HOME
 
-DATA = "/srv/db"
+DATA, STORE = "/srv/db", "/srv/store"
 REDIS = ["redis-server", "--protected-mode", "no", "--save", "", "--appendonly", "yes"]
+DURABLE = ["--appendfsync", "always", "--auto-aof-rewrite-min-size", "64kb"]
 
 
 @dataclasses.dataclass
@@ -99,6 +101,29 @@ class Database(Workload):
         return "disk-full" in faults
 
 
+class Service(Workload):
+    """Is added once. After that, only the cluster starts it."""
+    added = False
+
+    def start(self, world, node=None):
+        if self.added:
+            return until(2 * world.patience, lambda: self.name in world.locate()) or None
+        self.added = True
+        if self.directory:
+            world.cluster.must_on(self.node, "sh", "-c",
+                                  f"install -d -o {world.user} {self.directory} && sync -f {self.directory}")
+        return world.cluster.on(HOME, "netctl", "service", "add", self.name, "--node", self.node, *self.arguments(world))
+
+    def may_exit(self, faults):
+        """The audit may find a service between two instances. In a calm run, the clients notice any restart."""
+        return True
+
+    def vacate(self, world, node):
+        """The home node is vacated only at the end of the run."""
+        if node == HOME:
+            world.cluster.must_on(HOME, "netctl", "service", "del", self.name)
+
+
 class Container(Workload):
     volatile = True
 
@@ -139,8 +164,12 @@ CHAIN = ["proxy", "front", "back"]  # each connects to the next through localhos
 WORKLOADS = [
     Workload("udp", "n2", 6, server("udp"), [Clients("udp", "datagrams", servers.UDP_PORT, 0.025)]),
     # With 32 or more connections, a migration takes the fast path.
-    Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, "--appendfsync", "always",
-                             "--auto-aof-rewrite-min-size", "64kb"], kept_and_new("db", "counter", 6379, kept=36)),
+    Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, *DURABLE],
+             kept_and_new("db", "counter", 6379, kept=36)),
+    Service("echo", "n3", 1, ["--", *server("echo")], kept_and_new("echo", "echo", servers.ECHO_PORT)),
+    # Its client notices a lost write, and thus a start on an old copy.
+    Service("store", "n3", 2, ["--data", STORE, "--", *REDIS, "--port", "6381", "--dir", STORE, *DURABLE],
+            [Clients("store-kept", "counter", 6381, 0.15, True)], STORE),
     Container("container", "n3", 1,
               ["--image", "oci:/share/layout:redis", "--", *REDIS, "--port", "6380", "--dir", "/run"],
               kept_and_new("container", "counter", 6380)),

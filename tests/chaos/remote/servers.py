@@ -11,7 +11,7 @@ import os
 import sys
 import time
 
-BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 8081
+BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
 HEARTBEAT_SECONDS = 0.1
 DATAGRAM_SECONDS = 0.01  # the time to serve one, so that a migration often finds others unread
@@ -143,7 +143,7 @@ def main(role, name):
     elif role == "udp":
         echo_datagrams(("", UDP_PORT))
     else:
-        listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT}[role]), b"\n", stamp)
+        listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT}[role]), b"\n", stamp)
     heartbeats(name)
 
 

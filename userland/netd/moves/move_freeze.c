@@ -130,6 +130,7 @@ const struct step source_held = {
 static bool dump(void *arg)
 {
 	struct move_source *s = arg;
+	_close_ int stream = take_fd(s->stream);
 
 	datapath_hold_now(s->netd->datapath, s->app);
 	if (s->how != MOVE_STILL)
@@ -137,8 +138,7 @@ static bool dump(void *arg)
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
 	freeze_watch_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
-	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), take_fd(s->stream),
-				   MOVE_ROUND_MS);
+	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */

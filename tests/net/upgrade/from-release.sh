@@ -139,6 +139,10 @@ mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
 if [ -z "${RELEASE-}" ]; then
 	for node in n3 n1 n2; do
+		if [ $node = n1 ]; then
+			assert_fails 1 on n3 netctl service add idle -- sleep 1d 2>"$TMP/err"
+			assert_match "$(cat "$TMP/err")" 'upgrade netssi on (n1, n2|n2, n1) before the cluster can use services'
+		fi
 		upgrade $node
 		stage "$node is upgraded"
 	done
@@ -149,6 +153,9 @@ else
 	for node in $NODES; do cluster netd "$node" start; done
 	stage "all nodes are upgraded at the same time"
 fi
+
+step "services can be used as soon as all nodes are upgraded"
+on n1 netctl service add idle -- sleep 1d
 
 step "the released version's checkpoint and Raft log remain usable"
 on n1 netctl set lease_ms 20000 # on a busy machine, a netd restart may outlast the default lease

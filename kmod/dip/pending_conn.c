@@ -64,7 +64,8 @@ static void set_request_options(struct request_sock *req, const struct dip_pendi
  * Attach a request socket to the segment. The request needs no reference to the listener, which outlives
  * the RCU section in which TCP processes the segment.
  */
-static unsigned int attach_request(struct dip_packet *p, struct sock *listener, const struct dip_pending_conn *e)
+static unsigned int attach_request(struct dip_packet *p, struct sock *listener,
+				   const struct dip_pending_conn *e)
 {
 	const struct proto *tcp = p->flow.family == DIP_INET ? &tcp_prot : &tcpv6_prot;
 	u32 ts_value = 0, ts_echo = 0;

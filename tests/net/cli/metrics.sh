@@ -9,6 +9,7 @@ cluster_vip
 tmpdir
 redis n2
 wait_for "the server answers" 10 answers
+on n1 netctl service add idle -- sleep 1d
 
 step "metrics are disabled unless an address is configured"
 assert_fails 7 on n2 curl -s --max-time 5 http://10.77.0.2:9478/metrics
@@ -31,6 +32,7 @@ assert_eq "$(metric 'nodes{state="up"}')" 3
 assert_eq "$(metric quorum)" 1
 assert_eq "$(metric vips_exposed)" 1
 assert_eq "$(metric 'objects{set="ports"}')" 1
+assert_eq "$(metric 'service_instances_running{service="idle"}')" 1
 label='vip="10.77.0.100",proto="tcp",port="6379",app="redis-server"'
 before=$(metric "port_packets_total{$label,dir=\"in\"}")
 for _ in 1 2 3; do cli PING >/dev/null; done

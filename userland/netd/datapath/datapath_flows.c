@@ -22,6 +22,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 
 #define POLL_MS		  500
@@ -309,7 +310,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	port = port_key(&k);
 	if (c->app ? !datapath_moves_with(c->dp, &port, c->app) : !datapath_flows_here(c->dp, &port))
 		return;
-	if (c->app && (c->n >= EXCEPTIONS_MAX || is_closed_outgoing(c->dp, &port, s)))
+	if (c->app && is_closed_outgoing(c->dp, &port, s))
 		return;
 	c->key = grow(c->key, &c->size, c->n * sizeof(k), sizeof(k));
 	c->key[c->n++] = k;
@@ -427,6 +428,14 @@ int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const 
 	struct closed c = {.dp = dp, .app = app};
 	int rc = gather_all(&c), added = 0;
 
+	if (c.n > EXCEPTIONS_MAX) {
+		loss_report(
+			app, "migrate while the application closes fewer connections",
+			"only %d of the connections that the application has closed can still deliver their "
+			"last data",
+			EXCEPTIONS_MAX);
+		c.n = EXCEPTIONS_MAX;
+	}
 	for (size_t i = 0; i < c.n && rc >= 0; i++) {
 		rc = datapath_flow_add_exception(dp, b, &c.key[i], app, false);
 		added += rc > 0;

@@ -93,8 +93,8 @@ need()
 	done
 }
 
-# Install packages and copy the changed files to $LAYER. Every file that changed after the start is taken to
-# come from apt-get: / is a temporary overlay that little else writes to.
+# Install packages and copy the changed files to $LAYER. The installation runs in a fresh overlay on the tree, so a
+# layer also has the dependencies that it shares with an earlier one.
 layer()
 {
 	local package dir=$TEST_O/layer/$* log=$TEST_O/log/layer.log lock
@@ -108,15 +108,11 @@ layer()
 		grep -Eq "^${package}[[:space:]]+full[[:space:]]" "$TEST_TOP/mk/packages.txt" || fail "mk/packages.txt does not list $package as full"
 	done
 	rm -rf --one-file-system "$LAYER" "$LAYER.new"
-	# The tree has no man pages, and packages that create links to theirs fail without this directory.
-	mkdir -p "$LAYER.new" "${log%/*}" /usr/share/man/man1
-	touch "$LAYER.begin"
-	{ apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@"; } >"$log" 2>&1 ||
+	mkdir -p "$LAYER.new" "${log%/*}"
+	"$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$TEST_TOP/tests/make-layer" "$LAYER.new" "$@" >"$log" 2>&1 ||
 		fail "apt-get could not install $*; see $log and check the network"
-	(cd / && find etc usr var -xdev \( -path var/cache/apt -o -path var/lib/apt \) -prune -o -cnewer "$LAYER.begin" -print0) |
-		tar -C / -c --null --no-recursion -T - | tar -x -C "$LAYER.new"
 	mv "$LAYER.new" "$LAYER"
-	touch "$LAYER" && rm "$LAYER.begin"
+	touch "$LAYER"
 	exec {lock}>&-
 }
 

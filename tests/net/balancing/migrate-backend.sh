@@ -44,8 +44,13 @@ assert_match "$(cat "$TMP/err")" 'belongs to web@n2 on node n3'
 
 step "if a migration fails after the freeze, the backend resumes on the source node"
 clients load $VIP
-on n2 sh -c 'socat TCP4-LISTEN:8000,fork,reuseaddr /dev/null </dev/null >/dev/null 2>&1 & echo $! >/run/rival'
-wait_for "the host server on n2 listens" 5 on n2 nc -z 127.0.0.1 8000
+# The check does not see a socket that is only bound.
+on n2 python3 -Sc 'import os, signal, socket
+s = socket.socket()
+s.bind(("", 8000))
+print(os.getpid(), file=open("/run/rival", "w"), flush=True)
+signal.pause()' &
+wait_for "a host program on n2 has the port" 5 on n2 test -s /run/rival
 assert_fails 1 on n1 netctl migrate web@n2 n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'still running on the source node: .*in use'
 on n2 sh -c 'kill $(cat /run/rival)'

@@ -128,7 +128,7 @@ now=$(on n1 tail -n 1 /tmp/follow)
 wait_for "more log lines" 5 on n1 grep -q "^line $((${now#line } + 5))\$" /tmp/follow
 on n1 netctl signal talker KILL
 wait_for "logs reports the exit" 10 on n1 grep -q 'talker has exited' /tmp/follow.err
-on n1 awk '$2 != NR { print "line " NR " is: " $0; exit 1 }' /tmp/follow
+on n1 awk '$2 != NR && !/was killed by signal 9/ { print "line " NR " is: " $0; exit 1 }' /tmp/follow
 
 step "output that cannot be written is an error"
 on n2 ssi-run --detach --name logger sh -c 'echo line; exec sleep 1000'

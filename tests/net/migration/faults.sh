@@ -77,7 +77,7 @@ time.sleep(1000)" &
 	}
 	taken False
 	assert_fails 1 on n2 netctl migrate redis-server n3 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" 'still running on the source node: .*in use'
+	assert_match "$(cat "$TMP/err")" '6379/tcp: n3: another program has this port'
 	on n3 pkill -f time.sleep.1000
 	makes_progress
 	one_copy_on n1 n1 n2 n3

@@ -25,7 +25,7 @@
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
-	return j->data_goes ? j->data : NULL;
+	return j->copy_data ? j->data : NULL;
 }
 
 /*

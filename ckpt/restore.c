@@ -36,7 +36,7 @@
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
-	return j->data_goes ? j->data : NULL;
+	return j->copy_data ? j->data : NULL;
 }
 
 /* ---- PIDs: CRIU's helpers must not take a PID that is being restored ---- */
@@ -96,7 +96,7 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 {
 	int err;
 
-	if (!j->data_goes || !*j->data)
+	if (!j->copy_data || !*j->data)
 		return 0;
 	err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
 			: ckpt_data_unpack(j->dir, j->data, j->error);

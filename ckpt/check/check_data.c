@@ -18,7 +18,6 @@
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/refusal.h"
-#include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
@@ -232,19 +231,7 @@ static void check_directory(const char *name, const char *real)
 	}
 }
 
-static void check_departure(void)
-{
-	int err = data_departure_possible();
-	char reason[160];
-
-	snprintf(reason, sizeof(reason), "cannot record that the data directories leave this node: %s",
-		 strerror(-err));
-	if (err < 0)
-		check_refuse(&survey.check, 0, -1, DATA_DEPARTURE_DIR, reason,
-			     "make that file system writable, or delete a file there");
-}
-
-void ckpt_check_data(const pid_t *pids, char *const *data, bool checkpoint, json_t *reply)
+void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply)
 {
 	json_t *refusals = json_object_get(reply, "refusals");
 
@@ -258,8 +245,6 @@ void ckpt_check_data(const pid_t *pids, char *const *data, bool checkpoint, json
 				 .opens = !json_array_size(refusals)};
 	for (int i = 0; data && survey.check.data && data[i]; i++)
 		check_directory(data[i], survey.check.data[i]);
-	if (!checkpoint && data && *data && !image_is_layer(*data))
-		check_departure();
 	json_object_update_new(json_object_get(reply, "size"),
 			       json_pack("{sI sI}", "data_files", survey.entries, "data_bytes",
 					 survey.recent_bytes));

@@ -15,6 +15,6 @@
  *   "#DIR"   {"bytes","inodes","xattrs","acls"}  the space and the file system features that DIR needs
  *   "@PATH"  {"link"}                            a directory outside DIR that a symlink leads to
  */
-void ckpt_check_data(const pid_t *pids, char *const *data, bool checkpoint, json_t *reply);
+void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply);
 
 #endif

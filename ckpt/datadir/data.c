@@ -15,6 +15,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/layers.h"

@@ -1,22 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Data directories (ssi-run --data), which migrate with the processes. They are passed as NULL-terminated
- * lists of absolute paths. data_place.c describes the files created next to DIR.
+ * lists of absolute paths. lib/appfiles/data_place.h has the steps that swap them into place.
  *
  *   source, frozen      pack     archives everything into the image directory
  *   target              unpack   extracts into a staging copy next to DIR
- *                       swap     swaps in all copies or none, and marks them unsettled
- *                       sync     flushes them to disk before the program runs
- *     told to resume    settle   clears the mark
- *     resumed           arrived  drops the old DIR, but keeps this node's own data as DIR.before
- *     rolled back       undo     puts the old DIR back
- *     before swap       forget   drops the copy
- *   source, migrated    leave    renames DIR to DIR.moved and leaves a dangling symlink to
- *                                "NODE:DIR"; skipped if the inode of DIR has changed; then deletes
- *                                the record of lib/appfiles/data_departure.h
- *                       forget   drops the DIR.moved of an earlier migration
- *   migrated again      point    updates such symlinks to name the new node
- *   afterwards          remove   deletes what the other steps renamed to DIR.netssi-N; may be slow
+ *                       sync     flushes the swapped directories to disk before the switchover
  *
  * Functions that return int return 0 or -errno.
  */
@@ -31,15 +20,7 @@
 
 int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
 int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
-int ckpt_data_swap(char *const *dirs, char error[CKPT_ERROR_MAX]);
 int ckpt_data_sync(char *const *dirs);
-void ckpt_data_settle(char *const *dirs);
-void ckpt_data_arrived(char *const *dirs);
-void ckpt_data_undo(char *const *dirs);
-void ckpt_data_forget(char *const *dirs);
-int ckpt_data_leave(char *const *dirs, const ino_t *inodes, const char *node);
-void ckpt_data_point(char *const *dirs, const char *node);
-void ckpt_data_remove(char *const *dirs);
 
 /*
  * Incremental pack and unpack for pre-copy. On the source, ckpt_data_round() writes the files that changed
@@ -52,10 +33,6 @@ int ckpt_data_round(const char *images, const char *base, char *const *dirs, boo
 int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
 			  char error[CKPT_ERROR_MAX]);
 
-/* Returns true if a migration was interrupted between swap and settle. */
-bool ckpt_data_unsettled(const char *dir);
-/* Returns true if DIR is a symlink made by ckpt_data_leave(), and stores the node that it names. */
-bool ckpt_data_migrated_to(const char *dir, char *node, size_t size);
 /*
  * Returns the directories as the processes see them, with root-owned symlinks resolved. The result is valid
  * until the next call.

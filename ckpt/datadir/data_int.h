@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_place.c,
- * data_space.c and data_tar.c.
+ * Internal interface of the data directory code: data.c, data_rounds.c, data_blocks.c, data_space.c and
+ * data_tar.c.
  */
 #ifndef SSI_CKPT_DATA_INT_H
 #define SSI_CKPT_DATA_INT_H
@@ -39,14 +39,6 @@ int data_tar_create_empty(const char *archive);
 bool data_tar_is_valid(int dir, const char *archive);
 /* Extracts the archive and then removes it. */
 int data_tar_extract(struct data_tar *t, const char *archive);
-
-/*
- * Create or open the staging copy of a directory. The copy is next to the directory, on the same file
- * system, and accessible only to root. After the swap it holds the old content. Both return an fd or
- * -errno; -EPERM means that the owner or mode of the staging directory has changed.
- */
-int data_copy_make(const char *dir); /* creates an empty copy */
-int data_copy_open(const char *dir);
 
 /*
  * Files of at least DATA_LARGE bytes are sent as changed blocks.

@@ -24,6 +24,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"

@@ -237,5 +237,5 @@ void claim_started(bool ports_full)
 		run_to_null(2, 2);  /* this is the log, which may be rotated from now on */
 	if (!run.opts.data_node[0]) /* otherwise success is reported after the migration to the data node */
 		loop_timer(&look, ports_full ? LISTEN_GRACE_MS : START_GRACE_MS);
-	follow_begin();
+	start_at_data();
 }

@@ -17,7 +17,7 @@ int claim_begin(void);	     /* returns 0, or an exit code after printing an erro
  */
 void claim_started(bool ports_full);
 
-/* remote_start.c: migrates the started application to its data directories if they are on another node. */
-void follow_begin(void);
+/* start_at_data.c: migrates the started application to its data directories if they are on another node. */
+void start_at_data(void);
 
 #endif

@@ -7,7 +7,7 @@
  *
  * ssi-init reaps orphans, forwards signals, and exits with the status of CMD. If $SSI_AWAIT is set, CMD
  * starts only once those directories exist, which gives time to migrate the application to the node that
- * has them (remote_start.c). If $SSI_IMAGE_WORKDIR is set, CMD runs in an image's root.
+ * has them (start_at_data.c). If $SSI_IMAGE_WORKDIR is set, CMD runs in an image's root.
  * As PID 1 of an image's nested namespace, ssi-init becomes CMD instead of forking it.
  * ssi-init may be migrated too, so it is small, statically linked and keeps no
  * file open except /dev/null.

@@ -22,7 +22,6 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -314,25 +313,6 @@ static bool has_unit_sockets(void)
 	return pid && fds && atol(pid) == getpid() && atol(fds) > 0;
 }
 
-/*
- * Call after registering our own directories, so that at least one of two concurrent starts detects the
- * conflict.
- */
-static bool data_taken(void)
-{
-	char other[NAME_MAX + 1];
-
-	for (int i = 0; i < opts_n_volumes(&run.opts) && !run.opts.data_node[0]; i++) {
-		if (!data_dirs_taken(run.opts.data[i], run.opts.name, other))
-			continue;
-		log_err("--data %s: overlaps a data directory of application %s; give each application its "
-			"own directory",
-			run.opts.data[i], other);
-		return true;
-	}
-	return false;
-}
-
 static int take_start_record(void)
 {
 	int err;
@@ -371,7 +351,7 @@ static int begin_start(void)
 		return code ?: app_image_claim() < 0 ? RUN_EXIT : 0;
 	if (*o->node)
 		return submit_begin();
-	if (data_taken() || (o->remote && !o->detach && remote_attach() < 0))
+	if (o->remote && !o->detach && remote_attach() < 0)
 		return RUN_EXIT;
 	/*
 	 * A standby creates its cgroup only when it gets the name, because the active instance may be

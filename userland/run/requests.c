@@ -109,8 +109,8 @@ static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "see the supervisor's messages",
 				 "cannot create the application's namespaces");
 	else
-		supervisor_ok(rq, json_pack("{ss sI}", "cgroup", run.space.cgroup, "cgroup_id",
-					    (json_int_t)run.space.cgroup_id));
+		supervisor_ok(rq, json_pack("{ss sI sb}", "cgroup", run.space.cgroup, "cgroup_id",
+					    (json_int_t)run.space.cgroup_id, "takes_data_node", true));
 }
 
 static void op_go(struct supervisor_request rq, json_t *args, int fd)
@@ -135,6 +135,9 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		snprintf(run.here, sizeof(run.here), "%s", node);
 		snprintf(run.home, sizeof(run.home), "%s", field_string(args, "home") ?: node);
 	}
+	run.opts.data_located = field_string(args, "data_node");
+	if (run.opts.data_located)
+		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", field_text(args, "data_node"));
 	run.opts.follows = field_true(args, "streams");
 	if (run.opts.follows || json_object_get(args, "home_up"))
 		home_begin(run.opts.follows || field_true(args, "home_up"));
@@ -148,7 +151,7 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		err = app_start();
 	if (err < 0) {
 		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
-		if (err != -ECANCELED) /* app_image_mount() has printed the cause */
+		if (err != -ECANCELED) /* the cause has been printed */
 			run_say("cannot start %s: %s", run.opts.name, strerror(-err));
 		run_end(RUN_EXIT);
 		return;

@@ -17,6 +17,7 @@ const struct netctl_command *const netctl_commands[] = {NETCTL_COMMANDS(COMMAND_
 const struct netctl_command *netctl_find(const char *first, const char *second)
 {
 	const struct netctl_command *const *p;
+	const struct netctl_command *alone = NULL; /* a command can also have subcommands */
 	size_t len = strlen(first);
 
 	for (p = netctl_commands; *p; p++) {
@@ -24,10 +25,12 @@ const struct netctl_command *netctl_find(const char *first, const char *second)
 
 		if (strncmp(name, first, len))
 			continue;
-		if (!name[len] || (name[len] == ' ' && second && !strcmp(name + len + 1, second)))
+		if (!name[len])
+			alone = *p;
+		else if (name[len] == ' ' && second && !strcmp(name + len + 1, second))
 			return *p;
 	}
-	return NULL;
+	return alone;
 }
 
 const char *netctl_option(const struct netctl *c, const char *name)

@@ -75,6 +75,12 @@ void netctl_help(void)
 	       "See netctl(8).\n");
 }
 
+/* Returns true if `cmd` is a two-word command whose first word is `first`. */
+static bool is_in_group(const struct netctl_command *cmd, const char *first)
+{
+	return !strncmp(cmd->name, first, strlen(first)) && cmd->name[strlen(first)] == ' ';
+}
+
 void netctl_help_command(const struct netctl_command *cmd)
 {
 	_free_ char *synopsis = netctl_synopsis(cmd);
@@ -87,16 +93,19 @@ void netctl_help_command(const struct netctl_command *cmd)
 		snprintf(left, sizeof(left), "--%s%s%s", o->name, o->value ? " " : "", o->choices ?: o->value ?: "");
 		printf("%s  %-22s %s\n", o == cmd->options ? "\n" : "", left, o->help);
 	}
+	if (netctl_is_group(cmd->name)) {
+		putchar('\n');
+		netctl_help_group(cmd->name);
+	}
 }
 
 void netctl_help_group(const char *first)
 {
 	const struct netctl_command *const *p;
-	size_t len = strlen(first);
 	const char *gap = "";
 
 	for (p = netctl_commands; *p; p++) {
-		if (strncmp((*p)->name, first, len) || (*p)->name[len] != ' ')
+		if (!is_in_group(*p, first))
 			continue;
 		fputs(gap, stdout);
 		netctl_help_command(*p);
@@ -120,13 +129,11 @@ static json_t *command_json(const struct netctl_command *cmd)
 /* Return JSON help for one command, for all commands with the given first word, or for all commands. */
 static json_t *help_json(const struct netctl *c, const struct netctl_command *only)
 {
-	size_t len = c->n_rest ? strlen(c->rest[0]) : 0;
 	const struct netctl_command *const *p;
 	json_t *list = json_array();
 
 	for (p = netctl_commands; *p; p++)
-		if (only ? *p == only
-			 : !len || (!strncmp((*p)->name, c->rest[0], len) && (*p)->name[len] == ' '))
+		if (!c->n_rest || *p == only || (c->n_rest == 1 && is_in_group(*p, c->rest[0])))
 			json_array_append_new(list, command_json(*p));
 	return list;
 }
@@ -285,6 +292,9 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	case VALUE_SERVICE:
 		offer_names("services", "service", word);
 		break;
+	case VALUE_DATA_APP:
+		offer_names("data", "app", word);
+		break;
 	case VALUE_VIP:
 	case VALUE_PORT:
 		offer_names("vips", "addr", word);
@@ -401,11 +411,10 @@ int netctl_complete(int argc, const char *const *argv)
 		return EXIT_OK;
 	}
 	cmd = netctl_find(argv[0], argc > 2 ? argv[1] : NULL);
-	if (!cmd) {
-		if (argc == 2)
-			offer_commands(argv[0], word);
+	if (argc == 2)
+		offer_commands(argv[0], word);
+	if (!cmd)
 		return EXIT_OK;
-	}
 	skip = 1 + (strchr(cmd->name, ' ') != NULL);
 	for (int i = skip; i < argc - 1; i++)
 		if (!strcmp(argv[i], "--"))

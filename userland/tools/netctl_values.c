@@ -363,6 +363,7 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_NODES:
 		return is_name_list(text) ? NULL : "specify all, or node names separated by commas";
 	case VALUE_APP:
+	case VALUE_DATA_APP:
 		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
 	case VALUE_SERVICE:
 		return is_app(text) && !strchr(text, '@') ? NULL

@@ -274,7 +274,7 @@ class Order : public ::testing::Test {
 	{
 		j.dir = "/images";
 		j.data = dirs;
-		j.data_goes = j.own_ipc = j.fresh_ipc = j.lazy = true;
+		j.copy_data = j.own_ipc = j.fresh_ipc = j.lazy = true;
 		j.streams = "app";
 		j.init = j.root = 2;
 		j.reached = reached;

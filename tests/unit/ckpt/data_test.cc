@@ -16,6 +16,8 @@
 extern "C" {
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/supervisor.h"
 }
 
@@ -76,7 +78,7 @@ class Data : public Top {
 	}
 	void TearDown() override
 	{
-		ckpt_data_remove(dirs);
+		data_place_remove(dirs);
 		for (const std::string &dir : {one, two})
 			for (const char *left : {".netssi", ".netssi-0", ".netssi-1"})
 				EXPECT_FALSE(there(dir + left)) << dir << left;
@@ -86,7 +88,7 @@ class Data : public Top {
 	{
 		ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 		EXPECT_EQ("later", content(one + "/file"));
-		ASSERT_EQ(0, ckpt_data_swap(dirs, error)) << error;
+		ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 		EXPECT_EQ("packed", content(one + "/file"));
 	}
 };
@@ -102,8 +104,8 @@ TEST_F(Data, Commit)
 	EXPECT_EQ(0750u, st.st_mode & 07777u);
 	EXPECT_TRUE(there(two));
 	EXPECT_EQ(0, ckpt_data_sync(dirs));
-	ckpt_data_settle(dirs);
-	ckpt_data_arrived(dirs);
+	data_place_settle(dirs);
+	data_place_commit(dirs);
 	EXPECT_EQ("later", content(one + ".before/more")) << "a pre-existing directory must be kept";
 	EXPECT_FALSE(there(two + ".moved"));
 }
@@ -112,10 +114,20 @@ TEST_F(Data, Rollback)
 {
 	rmdir(two.c_str());
 	swap();
-	ckpt_data_undo(dirs);
+	data_place_roll_back(dirs);
 	EXPECT_EQ("later", content(one + "/file"));
 	EXPECT_EQ("later", content(one + "/more"));
 	EXPECT_FALSE(there(two)) << "was not there before";
+}
+
+TEST_F(Data, RollbackInterruptedBeforeItsMarkIsRemoved)
+{
+	swap();
+	ASSERT_EQ(0, renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, (one + ".netssi/copy").c_str(),
+			       RENAME_EXCHANGE));
+	EXPECT_EQ(0, data_place_roll_back(dirs));
+	EXPECT_EQ("later", content(one + "/file"));
+	EXPECT_FALSE(there(one + ".before"));
 }
 
 TEST_F(Data, MissingArchive)
@@ -123,53 +135,47 @@ TEST_F(Data, MissingArchive)
 	unlink((images + "/data-1.tar").c_str());
 	EXPECT_EQ(-EIO, ckpt_data_unpack(images.c_str(), dirs, error));
 	EXPECT_STRNE("", error);
-	ckpt_data_forget(dirs);
+	data_place_forget(dirs);
 }
 
 TEST_F(Data, InterruptedSwap)
 {
-	EXPECT_FALSE(ckpt_data_unsettled(one.c_str()));
+	EXPECT_FALSE(data_place_unsettled(one.c_str()));
 	swap();
-	EXPECT_TRUE(ckpt_data_unsettled(one.c_str()));
+	EXPECT_TRUE(data_place_unsettled(one.c_str()));
 	/* A later migration to this node must not remove the directory that was there originally. */
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
 	EXPECT_EQ("later", content(one + ".before/more"));
-	ckpt_data_forget(dirs);
-	EXPECT_TRUE(ckpt_data_unsettled(one.c_str())) << "a rollback keeps the unsettled mark";
+	data_place_forget(dirs);
+	EXPECT_TRUE(data_place_unsettled(one.c_str())) << "a rollback keeps the unsettled mark";
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
-	ASSERT_EQ(0, ckpt_data_swap(dirs, error)) << error;
-	ckpt_data_settle(dirs);
-	ckpt_data_arrived(dirs);
-	EXPECT_FALSE(ckpt_data_unsettled(one.c_str()));
+	ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
+	data_place_settle(dirs);
+	data_place_commit(dirs);
+	EXPECT_FALSE(data_place_unsettled(one.c_str()));
 	EXPECT_FALSE(there(one + ".moved")) << "the unsettled copy must be removed";
 }
 
 TEST_F(Data, SourceLeavesSymlink)
 {
-	const ino_t none[] = {0, 0};
-	struct stat st[2];
-	char to[64] = "";
+	char to[DATA_LINK_MAX] = "";
 
-	stat(dirs[0], &st[0]);
-	stat(dirs[1], &st[1]);
-	EXPECT_EQ(0, ckpt_data_leave(dirs, none, "n2"));
-	EXPECT_EQ("later", content(one + "/file")) << "the inode differs";
-	const ino_t inodes[] = {st[0].st_ino, st[1].st_ino};
-	EXPECT_EQ(0, ckpt_data_leave(dirs, inodes, "n2"));
-	ckpt_data_forget(dirs);
+	EXPECT_EQ(0, data_place_leave(dirs[0], data_place_identity(dirs[1]), "n2"));
+	EXPECT_EQ("later", content(one + "/file")) << "the identity differs";
+	for (const char *dir : {dirs[0], dirs[1]})
+		EXPECT_EQ(0, data_place_leave(dir, data_place_identity(dir), "n2"));
 	EXPECT_GT(readlink(one.c_str(), to, sizeof(to) - 1), 0);
 	EXPECT_EQ("n2:" + one, to);
 	EXPECT_EQ("later", content(one + ".moved/file"));
-	ckpt_data_point(dirs, "n3");
-	EXPECT_EQ(0, ckpt_data_migrated_to(one.c_str(), to, 2)) << "the buffer is too small";
-	EXPECT_TRUE(ckpt_data_migrated_to(one.c_str(), to, sizeof(to)));
+	data_place_point(dirs, "n3");
+	EXPECT_TRUE(data_dirs_link(one.c_str(), to));
 	EXPECT_STREQ("n3", to);
 	/* When the directory migrates back, both the symlink and the old copy are removed. */
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
-	ASSERT_EQ(0, ckpt_data_swap(dirs, error)) << error;
-	ckpt_data_arrived(dirs);
+	ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
+	data_place_commit(dirs);
 	EXPECT_EQ("packed", content(one + "/file"));
 	EXPECT_FALSE(there(one + ".moved"));
 }
@@ -180,7 +186,7 @@ TEST_F(Data, OperatorClearsUnsettledMark)
 	EXPECT_EQ(0, removexattr(one.c_str(), DATA_UNSETTLED)); /* An operator resolves the conflict. */
 	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
-	ckpt_data_forget(dirs);
+	data_place_forget(dirs);
 	EXPECT_EQ("later", content(one + ".before/more")) << "the original directory must still be kept";
 }
 
@@ -191,12 +197,12 @@ TEST_F(Data, RejectsForeignStagingDirectory)
 	sh("mv one.netssi mine && mkdir -m 700 one.netssi && ln -s /etc one.netssi/copy && chown 1 "
 	   "one.netssi");
 	EXPECT_EQ(-EPERM, data_copy_open(one.c_str()));
-	EXPECT_NE(0, ckpt_data_swap(dirs, error));
+	EXPECT_NE(0, data_place_swap(dirs, error, sizeof(error)));
 	EXPECT_EQ("later", content(one + "/file"));
 	sh("rm -r one.netssi && ln -s mine one.netssi");
 	EXPECT_LT(data_copy_open(one.c_str()), 0);
 	sh("rm one.netssi && mv mine one.netssi");
-	ckpt_data_forget(dirs);
+	data_place_forget(dirs);
 }
 
 TEST_F(Data, SymlinksInPath)

@@ -87,7 +87,7 @@ TEST(RunOpts, Refusals)
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--calls", "some", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--local-tcp", "some", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--user", "no-such-user", "sh"}));
-	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/no/such/dir", "sh"}));
+	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/no/such/../dir", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/etc/passwd", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/etc", "--standby", "sh"}));
 	release(&o);

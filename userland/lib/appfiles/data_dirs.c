@@ -9,10 +9,8 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
-#include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
 
@@ -44,7 +42,7 @@ bool data_dirs_shared(const char *dir)
 
 int data_dirs_note(int lock, char *const *dirs)
 {
-	if (ftruncate(lock, 0) < 0)
+	if (ftruncate(lock, 0) < 0 || lseek(lock, 0, SEEK_SET) < 0)
 		return -errno;
 	for (; dirs && *dirs; dirs++) {
 		size_t len = strlen(*dirs) + 1;
@@ -65,7 +63,7 @@ static bool supervisor_alive(const char *name)
 	return fd >= 0 && connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0;
 }
 
-/* Ignores directories that were migrated to another node; they have been replaced by symlinks. */
+/* Ignores directories that were migrated to another node; they are missing, or have been replaced by symlinks. */
 static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 {
 	int fd = openat(locks, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -76,7 +74,7 @@ static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 	struct stat st;
 
 	while (f && !found && getdelim(&its, &room, 0, f) > 0)
-		found = data_dirs_overlap(its, dir) && !(lstat(its, &st) == 0 && S_ISLNK(st.st_mode));
+		found = data_dirs_overlap(its, dir) && lstat(its, &st) == 0 && !S_ISLNK(st.st_mode);
 	if (f)
 		fclose(f);
 	return found;
@@ -98,26 +96,14 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
 	return taken;
 }
 
-bool data_dirs_link(const char *dir, struct data_link *link)
+bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX])
 {
 	char text[PATH_MAX] = "";
-	struct stat st;
 	int at = 0;
 
-	*link = (struct data_link){0};
-	if (lstat(dir, &st) == 0 && st.st_uid == geteuid() && readlink(dir, text, sizeof(text) - 1) > 0)
-		sscanf(text, "%63[A-Za-z0-9._-]:%n", link->node, &at);
-	if (!at || strcmp(text + at, dir) != 0)
-		return false;
-	lgetxattr(dir, MADE_APP, link->app, sizeof(link->app) - 1);
-	return true;
-}
-
-void data_dirs_claim_links(char *const *dirs, const char *app)
-{
-	struct data_link link;
-
-	for (; dirs && *dirs; dirs++)
-		if (data_dirs_link(*dirs, &link))
-			lsetxattr(*dirs, MADE_APP, app, strlen(app), 0);
+	if (readlink(dir, text, sizeof(text) - 1) > 0)
+		sscanf(text, "%63[A-Za-z0-9._-]:/%n", node, &at);
+	if (!at)
+		*node = '\0';
+	return at;
 }

@@ -22,14 +22,8 @@ int data_dirs_note(int lock, char *const *dirs);
  */
 bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
 
-/*
- * A migrated directory leaves a symlink to "NODE:DIR" behind. data_dirs_claim_links() marks those links as
- * the links of `app`. data_dirs_link() returns false if `dir` is no such link. `app` is "" if it has no mark.
- */
-struct data_link {
-	char node[64], app[NAME_MAX + 1];
-};
-void data_dirs_claim_links(char *const *dirs, const char *app);
-bool data_dirs_link(const char *dir, struct data_link *link);
+/* A migrated directory leaves a symlink to "NODE:DIR" behind. Returns false if `dir` is no such link. */
+#define DATA_LINK_MAX 64
+bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX]);
 
 #endif

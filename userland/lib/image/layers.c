@@ -34,11 +34,6 @@ void image_scratch_name(struct image_scratch *s)
 	random_path(s->dir, sizeof(s->dir), "");
 }
 
-bool image_is_layer(const char *dir)
-{
-	return strncmp(dir, IMAGE_LAYERS "/", sizeof(IMAGE_LAYERS)) == 0;
-}
-
 /* Returns the locked fd, or -errno. -EAGAIN and -ENOENT mean that another process was faster. */
 static int lock_owner(const char *dir, int command)
 {

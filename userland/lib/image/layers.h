@@ -10,8 +10,9 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#define IMAGE_LAYERS "/var/lib/netssi/layers"
-#define IMAGE_UPPER  "upper" /* the layer itself, which migrates like a --data directory */
+#include "userland/lib/proto/layer_path.h"
+
+#define IMAGE_UPPER "upper" /* the layer itself, which migrates like a --data directory */
 
 struct image_scratch {
 	int lock; /* -1 if nothing is claimed */
@@ -28,7 +29,5 @@ void image_scratch_release(struct image_scratch *s);
 void image_scratch_sweep(void);
 /* Calls `fn` with the note of each claimed directory. The calling process must not have a claim. */
 void image_scratch_each(void (*fn)(void *arg, const char *note), void *arg);
-
-bool image_is_layer(const char *dir);
 
 #endif

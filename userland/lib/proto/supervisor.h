@@ -82,11 +82,12 @@
  * ---------------------------
  *
  * prepare  (starting, also as a standby)
- *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id"}.
+ *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id","takes_data_node"}.
  *
- * go  node, ports_full?  (starting)
+ * go  node, ports_full?, data_node?  (starting)
  *     Starts the application, whose name this node now owns. `node` is the name of this node.
  *     `ports_full` means that no further port can be load-balanced.
+ *     `data_node` replaces that of the hello, if the reply to `prepare` had "takes_data_node".
  *     New state: running. Reply: {"pid","main","origin","home"}.
  *
  * say  text
@@ -190,9 +191,10 @@
  *     "restorer" reports when CRIU is waiting for the images. `memory` is the memory size in bytes;
  *     much of a large memory may be restored lazily after `resume`. Reply: {"bytes"}.
  *
- * restore  dir, criu, connect?
+ * restore  dir, criu, connect?, data_recorded?
  *     Restores the processes and leaves them stopped. `connect` also restores the connections of a
  *     checkpoint. New state: restored. Reply: {"pid","main","cgroup_id"}.
+ *     With `data_recorded`, only netd may roll back the --data directories after this reply.
  *
  * resume  node?, permit?  (restored)
  *     Resumes the restored application and replies once it runs. `node` is the name of this node,

@@ -21,6 +21,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
@@ -113,6 +114,7 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	apps_tell_source(n, k, true);
+	data_reconcile();
 	if (!starts_hello(n, k))
 		n->apps->events->hello(n, k);
 	if (apps_settled(n))
@@ -343,6 +345,7 @@ void apps_reconcile(struct netd *n)
 	}
 	n->apps->settled = true;
 	n->apps->events->reconcile(n);
+	data_reconcile();
 	supervisors_each(n->apps->supervisors, n, undrain_supervisor);
 	starts_wake(n);
 }
@@ -360,7 +363,7 @@ int apps_start(struct netd *n, const struct apps_events *events)
 	if (err < 0)
 		return err;
 	starts_start(n);
-	err = apps_cmd_start(n) ?: constraints_start(n);
+	err = apps_cmd_start(n) ?: constraints_start(n) ?: data_start(n);
 	if (err < 0)
 		return err;
 	return kddm_link(n->sets.apps, &app_linker, n);
@@ -372,6 +375,7 @@ void apps_stop(struct netd *n)
 		return;
 	supervisors_stop(n->apps->supervisors);
 	starts_stop(n);
+	data_stop();
 	free(n->apps);
 	n->apps = NULL;
 }

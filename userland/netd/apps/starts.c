@@ -19,6 +19,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -45,6 +46,7 @@ struct start {
 	bool homed;		       /* the user specified the home node */
 	bool again;		       /* any restart */
 	bool restart;		       /* a restart that is not a standby */
+	bool takes_data_node;	       /* the supervisor lets netd say where its --data directories are */
 	uint64_t yield_until_ms;       /* uv_now(); 0 unless the standby has seen the name free */
 	struct app_value value;
 };
@@ -178,25 +180,50 @@ static json_t *home_up(const struct start *s)
 		       : NULL;
 }
 
-static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
+static struct supervisor *start_supervisor(const struct start *s)
+{
+	return supervisors_find(s->netd->apps->supervisors, s->socket);
+}
+
+static void start_launch(void *arg, const char *data_node, json_t *error)
 {
 	struct start *s = arg;
 
-	(void)ok;
-	apps_tell_source(s->netd, supervisors_find(s->netd->apps->supervisors, s->socket), true);
-	if (status < 0 || error) {
-		on_start_reply(s, status, ok, error);
+	if (error) {
+		apps_release(s->netd, s->name);
+		start_fail(s, CTL_FAILED, field_string(error, "remedy"), field_text(error, "error"));
+		return;
+	}
+	if (data_node && !s->takes_data_node &&
+	    strcmp(data_node, supervisor_status(start_supervisor(s))->data_node) != 0) {
+		apps_release(s->netd, s->name);
+		start_fail(
+			s, CTL_FAILED, "start it with the current ssi-run",
+			"an ssi-run of an earlier release would use the wrong copy of the data directories");
 		return;
 	}
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
-			      json_pack("{ss ss ss sb so* sb sb}", "op", "go", "node",
-					member_self_name(s->netd->member), "home", s->value.home, "streams",
-					s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW, "home_up",
-					home_up(s), "local_tcp", strcmp(s->netd->conf.local_tcp, "auto") == 0,
-					"ports_full",
+			      json_pack("{ss ss* ss ss sb so* sb sb}", "op", "go", "data_node", data_node,
+					"node", member_self_name(s->netd->member), "home", s->value.home,
+					"streams", s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW,
+					"home_up", home_up(s), "local_tcp",
+					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
 					s->value.share && claims_group_at_limit(s->netd->claims)),
 			      SUPERVISOR_MS, on_start_reply);
+}
+
+static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct start *s = arg;
+
+	apps_tell_source(s->netd, start_supervisor(s), true);
+	if (status < 0 || error) {
+		on_start_reply(s, status, ok, error);
+		return;
+	}
+	s->takes_data_node = field_true(ok, "takes_data_node");
+	data_claim(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch, s);
 }
 
 static void start_prepare(struct start *s)
@@ -210,8 +237,9 @@ static void start_prepare(struct start *s)
 static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
-	const char *data_node =
-		supervisor_status(supervisors_find(n->apps->supervisors, s->socket))->data_node;
+	const struct supervisor *k = start_supervisor(s);
+	const char *data_node = data_node_of(n, s->name, supervisor_hello(k))
+					?: supervisor_status(k)->data_node;
 
 	if (s->again)
 		return RULES_ALLOW;

@@ -62,6 +62,7 @@ static const struct step *const steps[] = {
 	&restart_supervisor, /* spawn a supervisor */
 	&restart_load,	     /* the supervisor reads and verifies the images */
 	&restart_restore,    /* CRIU recreates the processes */
+	&restart_data,	     /* make the checkpoint's data directories the current copy */
 	&restart_resume,     /* resume the processes */
 	&restart_release,    /* deliver packets of kept connections again */
 	NULL,

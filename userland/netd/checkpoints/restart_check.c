@@ -11,6 +11,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -116,9 +117,13 @@ static bool check(void *arg)
 
 static bool checked(void *arg, json_t *refusals)
 {
+	struct restart *r = arg;
+
+	data_check_target(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
+			  member_self_name(r->netd->member), refusals);
 	if (!json_array_size(refusals))
 		return true;
-	restart_fail(arg, move_check_error(refusals, FOR_RESTORE));
+	restart_fail(r, move_check_error(refusals, FOR_RESTORE));
 	return false;
 }
 
@@ -292,16 +297,20 @@ static bool claim(void *arg)
 	struct restart *r = arg;
 	struct netd *n = r->netd;
 	json_t *refused = restart_refuse(n);
-	struct kddm_batch *b = refused ? NULL : kddm_batch_new(n->kddm, true);
+	struct kddm_batch *b;
 	struct app_value v;
+	int err;
 
+	if (refused) {
+		restart_fail(r, refused);
+		return true;
+	}
 	describe(r, &v);
-	if (b && kddm_grab(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT, v.node) == 0)
-		return steps_submit(&r->steps, b, 0);
-	if (b)
-		kddm_batch_free(b);
-	restart_fail(r, refused ?: answer_error(NULL, "out of memory"));
-	return true;
+	b = kddm_batch_new(n->kddm, true);
+	err = kddm_grab(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT, v.node)
+		      ?: data_expect_restore(b, n, r->app, json_object_get(r->dir.manifest, "desc"));
+	r->data_busy = err == -EAGAIN;
+	return steps_submit(&r->steps, b, err);
 }
 
 static bool claimed(void *arg, json_t *answer)
@@ -320,11 +329,15 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	r->error = status == -EEXIST
+	if ((r->data_busy || status == -ESTALE) && r->steps.tries < DATA_TRIES)
+		return STEP_AGAIN;
+	r->error = r->data_busy ? answer_error("see `journalctl -u netd` on that node", DATA_NOT_READY)
+		   : status == -EEXIST
 			   ? answer_error("`netctl apps` shows its node", "%s is already running", r->app)
 			   : answer_error("see `netctl status`", "cannot claim the application name: %s",
 					  answer_why(status, error));
 	return STEP_FAILS;
 }
 
-const struct step restart_claim = {.begin = claim, .done = claimed, .failed = on_claim_failed};
+const struct step restart_claim = {
+	.begin = claim, .done = claimed, .failed = on_claim_failed, .again_ms = DATA_AGAIN_MS};

@@ -34,7 +34,8 @@ struct restart {
 	int connections; /* number of connections kept by the checkpoint */
 	int renewed;	 /* kept connections reserved for this restore: all or 0 */
 	uint32_t pid;
-	json_t *error; /* overrides the failed step's default error */
+	bool data_busy; /* the records of the data directories do not yet allow the restore */
+	json_t *error;	/* overrides the failed step's default error */
 	struct freeze_watch *pause;
 	char overdue[256]; /* timeout message, "" if there was no timeout */
 };
@@ -43,7 +44,8 @@ struct restart {
 extern const struct step restart_read, restart_check, restart_program, restart_address, restart_renew,
 	restart_own, restart_claim;
 /* restart_run.c */
-extern const struct step restart_supervisor, restart_load, restart_restore, restart_resume, restart_release;
+extern const struct step restart_supervisor, restart_load, restart_restore, restart_data, restart_resume,
+	restart_release;
 
 /* restart.c: returns an error if this node cannot restore an application now, otherwise NULL. */
 json_t *restart_refuse(struct netd *n);

@@ -12,6 +12,7 @@
 #include "userland/lib/proto/queued.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -129,6 +130,7 @@ static bool restore(void *arg)
 	json_t *request = move_image_request("restore", r->app);
 
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
+	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(r->netd, r->app)));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 			   "CRIU has restored the application");
@@ -136,6 +138,23 @@ static bool restore(void *arg)
 }
 
 const struct step restart_restore = {.begin = restore, .what = "cannot restore the application"};
+
+static void on_data_arrived(void *arg, int status)
+{
+	struct restart *r = arg;
+
+	steps_answer(&r->steps, status, NULL, NULL);
+}
+
+static bool switch_data(void *arg)
+{
+	struct restart *r = arg;
+
+	data_arrive(r->netd, r->app, on_data_arrived, r);
+	return true;
+}
+
+const struct step restart_data = {.begin = switch_data, .what = "cannot record the data directories"};
 
 static bool resume(void *arg)
 {

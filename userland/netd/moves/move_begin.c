@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_converge.h"
 #include "move_groups.h"
@@ -48,7 +49,10 @@ static void check_data(struct move_source *s)
 {
 	const char *node = supervisor_status(move_source_supervisor(s))->data_node;
 
-	if (*node && member_find(s->netd->member, node) != s->dst)
+	if (!*node)
+		data_check_target(s->netd, s->app, supervisor_hello(move_source_supervisor(s)),
+				  move_source_target(s), s->refusals);
+	else if (member_find(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
 				  json_sprintf("the application has not started yet: it is waiting for %s, "
 					       "which has its --data "
@@ -255,6 +259,10 @@ static bool record(void *arg)
 		err = kddm_grab(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m), KDDM_ABSENT, m.src);
 	if (!err)
 		err = move_app_state(b, n, s->app, m.src, APP_MOVING, 0);
+	if (!err)
+		err = data_expect_migration(b, n, s->app, supervisor_hello(move_source_supervisor(s)),
+					    move_source_target(s));
+	s->data_busy = err == -EAGAIN;
 	return steps_submit(&s->steps, b, err);
 }
 
@@ -277,6 +285,11 @@ static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	(void)error;
+	/* -ESTALE: a node has recorded a task in the meantime; see apps/data/data_settle.c */
+	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES && move_source_has_name(s))
+		return STEP_AGAIN;
+	if (s->data_busy)
+		snprintf(s->why, sizeof(s->why), DATA_NOT_READY);
 	if (status == -EEXIST)
 		snprintf(s->why, sizeof(s->why), "the application is already being migrated");
 	return STEP_FAILS;
@@ -287,6 +300,7 @@ const struct step source_record = {
 	.done = recorded,
 	.failed = on_record_failed,
 	.what = "cannot record the migration",
+	.again_ms = DATA_AGAIN_MS,
 };
 
 /* ---- start a supervisor on the target ---- */

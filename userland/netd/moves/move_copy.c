@@ -18,6 +18,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/hold/hold.h"
@@ -275,6 +276,18 @@ static void on_resume_timeout(void *arg, const char *why)
 		supervisor_signal(k, SIGCONT);
 }
 
+static void on_data_arrived(void *arg, int status)
+{
+	struct move_target *t = arg;
+
+	if (status < 0)
+		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
+			       answer_why(status, NULL));
+	else
+		move_copy_run(t);
+	move_target_unref(t);
+}
+
 void move_copy_run(struct move_target *t)
 {
 	struct netd *n = t->netd;
@@ -282,6 +295,12 @@ void move_copy_run(struct move_target *t)
 
 	if (target_does(t->state, t->step) != TARGET_RUNS)
 		return;
+	/* The source has failed. Its failure handed over the application before the directories were on disk. */
+	if (data_is_expected(n, t->app)) {
+		t->pending++;
+		data_arrive(n, t->app, on_data_arrived, t);
+		return;
+	}
 	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
 	t->pause = freeze_watch_begin(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
 	freeze_watch_until(t->pause, 0, "the restored application resumes on %s",

@@ -10,7 +10,7 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/host/later.h"
-#include "userland/netd/moves/check/move_data.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "move_images.h"
 #include "move_source.h"
@@ -173,11 +173,14 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 static void source_discard(struct move_source *s)
 {
+	const bool keeps_data = data_is_here(s->netd, s->app, supervisor_hello(move_source_supervisor(s)));
+
 	if (s->state == SOURCE_DISCARDS)
 		return;
 	move_source_set_state(s, SOURCE_DISCARDS);
-	move_source_ask(s, json_pack("{ss ss}", "op", "discard", "node", move_source_target(s)),
-			SUPERVISOR_MS, source_discarded);
+	move_source_ask(
+		s, json_pack("{ss ss*}", "op", "discard", "node", keeps_data ? NULL : move_source_target(s)),
+		SUPERVISOR_MS, source_discarded);
 }
 
 /* ---- rollback: resume the local copy ---- */
@@ -211,8 +214,6 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
 			    answer_why(status, error));
-	if (over && s->program)
-		move_data_stayed(s->program->data);
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);
@@ -328,6 +329,8 @@ static void source_abort(struct move_source *s)
 		err = move_ports_give(b, n, s->app, member_self(n->member));
 	if (!err && s->copy == COPY_RETURNED)
 		err = move_take_back(b, n, s->app, s->dst, supervisor_status(move_source_supervisor(s))->pid);
+	if (!err && s->copy == COPY_RETURNED)
+		err = data_return_to_source(b, n, s->app, supervisor_hello(move_source_supervisor(s)));
 	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);

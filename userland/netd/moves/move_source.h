@@ -43,7 +43,8 @@ struct move_source {
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
 	struct underway underway;
-	bool to_undo; /* an abort requires the supervisor to roll back */
+	bool to_undo;	/* an abort requires the supervisor to roll back */
+	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;
 	unsigned int retries; /* see struct move_order */
 	uint64_t until_ns;

@@ -11,6 +11,7 @@
 #include "moves.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/apps/freeze_cmd.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/underway.h"
@@ -91,7 +92,7 @@ static void settle(struct netd *n, struct supervisor *k)
 		settle_ask(n, k, "thaw", ours, v.node);
 		break;
 	case SUPERVISOR_DISCARDS:
-		settle_ask(n, k, "discard", ours, v.node);
+		settle_ask(n, k, "discard", ours, data_is_here(n, app, supervisor_hello(k)) ? 0 : v.node);
 		break;
 	}
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "move_bulk.h"
 #include "move_target.h"
@@ -280,6 +281,7 @@ static void target_restore(struct move_target *t)
 	json_t *request = move_image_request("restore", t->app);
 
 	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
+	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(t->netd, t->app)));
 	move_copy_create_token(t);
 	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
@@ -337,7 +339,7 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
 	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
-	       target_take_name(b, t);
+	       target_take_name(b, t) ?: data_switch_over(b, n, t->app);
 }
 
 /* The next step is triggered by applying the record update, not by this callback. */

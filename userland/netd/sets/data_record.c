@@ -95,6 +95,7 @@ void data_use(struct data_value *v, const char *app, uint64_t used_ms)
 	memmove(v->names + 1, v->names, (DATA_NAMES - 1) * sizeof(*v->names));
 	snprintf(v->names[0], sizeof(v->names[0]), "%s", app);
 	v->used_ms = used_ms;
+	v->idle = false;
 }
 
 /* ---- changes of the current copy ---- */
@@ -111,7 +112,6 @@ static void supersede(struct data_value *v, const char *node, enum data_state st
 	}
 	to->state = state;
 	to->incoming = INCOMING_NONE;
-	to->identity = 0;
 	v->generation++;
 	v->since_ms = now_ms;
 }
@@ -119,6 +119,7 @@ static void supersede(struct data_value *v, const char *node, enum data_state st
 void data_switch(struct data_value *v, const char *node, uint64_t now_ms)
 {
 	supersede(v, node, DATA_ARRIVED, now_ms);
+	data_entry_add(v, node)->identity = 0;
 }
 
 void data_revert(struct data_value *v, const char *node, uint64_t now_ms)

@@ -70,11 +70,6 @@ const char *data_table_node(const struct objects *sets, const char *app, const c
 	return obj ? data_current(data_of(obj))->node : NULL;
 }
 
-const char *data_table_app_node(const struct objects *sets, const char *app)
-{
-	return data_table_node(sets, app, NULL);
-}
-
 static struct data_key new_key(const struct objects *sets, const struct data_value *v)
 {
 	struct data_key key = {.hash = fnv1a(fnv1a(FNV1A_START, v->entries[0].node), v->path)};

@@ -2,7 +2,7 @@
 /*
  * The replicated table `data`, which has one record for each `--data` directory. The record decides which
  * node has the current copy. It changes first, and each node then makes its disk agree with its entry in the
- * record (apps/data_settle.c), so a crash at any point leaves a task that the node repeats.
+ * record (apps/data/data_settle.c), so a crash at any point leaves a task that the node repeats.
  *
  * Records have no owner node and outlive the failure of any node. They refer to nodes by name, because a
  * node's disk survives when the node leaves the cluster and joins again.
@@ -49,9 +49,10 @@ struct data_key {
 struct data_value {
 	/* The owner, followed by the applications that used the directory before it. */
 	char names[DATA_NAMES][APP_NAME_MAX];
-	uint64_t generation; /* raised whenever another copy becomes the current one */
-	uint64_t since_ms;   /* Unix time of that change */
-	uint64_t used_ms;    /* of the owner's last start; equal for the directories of one start */
+	uint64_t generation;  /* raised whenever another copy becomes the current one */
+	uint64_t since_ms;    /* Unix time of that change */
+	uint64_t used_ms;     /* of the owner's last start; equal for the directories of one start */
+	uint8_t idle, pad[7]; /* `idle`: the owner has since been started without data directories */
 	struct data_entry entries[DATA_NODES];
 	char path[PATH_MAX]; /* stored only up to the NUL */
 };
@@ -62,8 +63,6 @@ extern const struct kddm_type data_type;
 
 /* Returns the name of the node with the current copy of `app`'s directory `dir`, or NULL if it is unknown. */
 const char *data_table_node(const struct objects *sets, const char *app, const char *dir);
-/* The same for the directories with which `app` was last started. */
-const char *data_table_app_node(const struct objects *sets, const char *app);
 
 /* These return NULL if there is no such record. */
 const struct kddm_object *data_table_find(const struct objects *sets, const char *app, const char *dir);

@@ -14,6 +14,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/data_gate.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/exit_cause.h"
@@ -121,7 +122,7 @@ static void set_instructions(const struct run_opts *o)
 			setenv("NOTIFY_SOCKET", ROOT_NOTIFY, 1);
 	}
 	if (o->data_node[0])
-		set_await(o->image ? (char *[]){ROOT_READY, NULL} : o->data);
+		set_await(o->image ? (char *[]){ROOT_READY, NULL} : data_gate_awaited());
 }
 
 /*
@@ -141,9 +142,10 @@ static int prepare_nested(const struct run_opts *o)
 }
 
 /*
- * Entry point of the application's first process; `fds` are its stdio. A non-empty `blob` means that there
+ * Entry point of the application's first process; `fds` are its stdio. If `blob` begins with '0', there
  * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
- * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too.
+ * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too. The rest of
+ * `blob` comes from data_gate_export().
  */
 static int root_main(const char *blob, const int *fds, int n_fds)
 {
@@ -160,7 +162,8 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	for (int i = 0; i < 3; i++)
 		if (dup2(fds[i], i) < 0)
 			return RUN_EXIT;
-	if (*blob && (null = open("/dev/null", O_RDONLY)) >= 0)
+	data_gate_import(blob + 1);
+	if (*blob == '0' && (null = open("/dev/null", O_RDONLY)) >= 0)
 		dup2(null, 0);
 	if (run.space.nested && prepare_nested(o) < 0)
 		return RUN_EXIT;
@@ -247,6 +250,7 @@ int app_pipes(int child[3])
  */
 static pid_t start_first(const int stdio[3])
 {
+	char blob[1 + DATA_GATE_TEXT] = {relay_no_input() ? '0' : '1'};
 	_close_ int mounted = -1;
 	int ends[2];
 	pid_t pid;
@@ -254,8 +258,8 @@ static pid_t start_first(const int stdio[3])
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
 	mounted = ends[0];
-	pid = space_run(&run.space, root_main, relay_no_input() ? "null" : NULL,
-			(int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4, 0);
+	data_gate_export(blob + 1);
+	pid = space_run(&run.space, root_main, blob, (int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4, 0);
 	close(ends[1]);
 	if (run.space.nested)
 		TEMP_FAILURE_RETRY(read(mounted, &(char){0}, 1));
@@ -264,7 +268,7 @@ static pid_t start_first(const int stdio[3])
 
 int app_start(void)
 {
-	int child[3] = {-1, -1, -1}, err = app_prepare();
+	int child[3] = {-1, -1, -1}, err = data_gate_prepare() ?: app_prepare();
 
 	if (err == 0 && !run.opts.data_node[0])
 		err = app_image_mount();

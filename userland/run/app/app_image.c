@@ -168,7 +168,7 @@ int app_image_claim(void)
 static int mount_in_child(int report)
 {
 	char error[CKPT_ERROR_MAX] = "cannot enter the application's namespaces";
-	const pid_t waiting = run.space.nested ? run.space.first : 0; /* see remote_start.c */
+	const pid_t waiting = run.space.nested ? run.space.first : 0; /* see start_at_data.c */
 	_close_ int init = pidfd_open(run.space.init, 0);
 
 	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 && root_prepare(error) == 0 &&

@@ -286,6 +286,11 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	return 0;
 }
 
+void supervisor_note_data(char *const *dirs)
+{
+	data_dirs_note(lock_fd, dirs);
+}
+
 static void release_name(void)
 {
 	char path[128];

@@ -30,6 +30,8 @@ struct supervisor_handlers {
 int supervisor_listen(const struct supervisor_handlers *handlers);
 /* Renames a standby's socket to the application's name, once the standby owns that name. */
 int supervisor_take_name(void);
+/* Replaces the directories that other applications must not use on this node; see data_dirs.h. */
+void supervisor_note_data(char *const *dirs);
 void supervisor_close(void);
 /* Returns true if any client is connected. */
 bool supervisor_has_client(void);

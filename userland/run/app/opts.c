@@ -16,9 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ckpt/datadir/data.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/appfiles/data_departure.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -258,8 +256,6 @@ static const char *check_data_dir(const char *dir)
 		return "not a directory; create it";
 	if (statx(AT_FDCWD, dir, 0, STATX_TYPE, &sx) == 0 && (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
 		return "a mount point cannot be replaced during migration; choose a directory below it";
-	if (ckpt_data_unsettled(dir))
-		return DATA_UNSETTLED_REASON "; " DATA_UNSETTLED_REMEDY;
 	return NULL;
 }
 
@@ -293,9 +289,9 @@ int opts_append_data(struct run_opts *o, char *dir)
 
 /*
  * Returns true if `dir` was migrated to another node. `dir` may be a chain of symlinks; `path` receives the
- * final one, which names the node.
+ * final one, which names the node, or else the end of the chain.
  */
-static bool data_was_migrated(const char *dir, char path[PATH_MAX], char *node, size_t size)
+static bool data_was_migrated(const char *dir, char path[PATH_MAX], char node[DATA_LINK_MAX])
 {
 	char to[PATH_MAX], *slash;
 	size_t len = strlen(dir);
@@ -306,7 +302,7 @@ static bool data_was_migrated(const char *dir, char path[PATH_MAX], char *node, 
 		len--;
 	snprintf(path, PATH_MAX, "%.*s", (int)len, dir);
 	for (int i = 0; i < LINKS; i++) {
-		if (ckpt_data_migrated_to(path, node, size))
+		if (data_dirs_link(path, node))
 			return true;
 		n = lstat(path, &st) < 0 || st.st_uid != geteuid() ? -1 : readlink(path, to, sizeof(to) - 1);
 		if (n <= 0)
@@ -337,18 +333,21 @@ static char *data_real(const char *dir)
 }
 
 /*
- * Returns the absolute path of a migrated directory. Only its parent is resolved, because the last
- * component is a dangling symlink.
+ * Returns the absolute path of a directory that is not on this node. The last component is not resolved,
+ * because it may be a dangling symlink. The directories above it may be missing too.
  */
-static char *migrated_data_path(const char *dir)
+static char *absent_data_path(const char *dir)
 {
-	const char *name = strrchr(dir, '/');
-	_free_ char *above = name ? strndup(dir, (size_t)(name - dir) + 1) : strdup(".");
+	const char *slash = strrchr(dir, '/'), *name = slash ? slash + 1 : dir;
+	_free_ char *above = slash ? strndup(dir, (size_t)(slash - dir) ?: 1) : strdup(".");
 	_free_ char *real = above ? data_real(above) : NULL;
 	char *path = NULL;
 
-	return real && asprintf(&path, "%s/%s", real[1] ? real : "", name ? name + 1 : dir) >= 0 ? path
-												 : NULL;
+	if (!real && errno == ENOENT && slash)
+		real = absent_data_path(above);
+	if (!real || !*name || !strcmp(name, ".") || !strcmp(name, ".."))
+		return NULL;
+	return asprintf(&path, "%s/%s", real[1] ? real : "", name) >= 0 ? path : NULL;
 }
 
 static const char *path_error_text(int err)
@@ -365,33 +364,29 @@ static const char *path_error_text(int err)
 	}
 }
 
+/* A missing directory may be on another node. netd knows that, but a queued job should fail before it waits. */
 static int add_data(struct run_opts *o, const char *dir)
 {
 	_free_ char *real = data_real(dir);
+	const bool absent = !real && errno == ENOENT && !o->job && !strstr(dir, ":/");
 	const char *why = real ? check_data_dir(real) : path_error_text(errno);
-	char node[sizeof(o->data_node)] = "", link[PATH_MAX];
-	struct data_departure departure;
+	char node[DATA_LINK_MAX] = "", link[PATH_MAX];
+	const bool local = real;
 	struct stat st;
 
-	if (!why && data_departure_pending(real, &departure)) {
-		log_err("--data %s: %s; %s", dir, departure.reason, departure.remedy);
-		return -1;
-	}
-	if (!real && data_was_migrated(dir, link, node, sizeof(node)))
-		why = (real = migrated_data_path(link)) ? NULL : path_error_text(errno);
+	if (!real && (data_was_migrated(dir, link, node) || absent) && (real = absent_data_path(link)))
+		why = data_dirs_shared(real) ? check_data_dir(real) : NULL;
 	if (why)
 		return data_refused(dir, !real && strstr(dir, ":/") ? "DIR:PLACE requires --image" : why);
-	if (o->n_data && strcmp(o->data_node, node) != 0)
-		return data_refused(dir, "not on the same node as the other data directories; `ls -l` shows "
-					 "where each one is");
-	strcpy(o->data_node, node);
+	if (!o->n_data)
+		strcpy(o->data_node, node);
 	for (int i = 0; i < o->n_data; i++)
 		if (data_dirs_overlap(o->data[i], real))
 			return data_refused(dir,
 					    "overlaps another --data directory; specify each directory once");
 	if (!is_text(real))
 		return data_refused(dir, "the name is not valid UTF-8; rename the directory");
-	if (!*node && lstat(dir, &st) == 0 && S_ISLNK(st.st_mode))
+	if (local && lstat(dir, &st) == 0 && S_ISLNK(st.st_mode))
 		log_warn("--data %s is a symlink to %s; only the directory is migrated, so the symlink must "
 			 "also exist on the other nodes",
 			 dir, real);

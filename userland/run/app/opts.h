@@ -40,9 +40,10 @@ struct run_opts {
 	int n_data;
 	/*
 	 * Node that has the --data directories while the application does not run there yet, or "" for this
-	 * node. See remote_start.c.
+	 * node. See start_at_data.c.
 	 */
 	char data_node[64];
+	bool data_located;	      /* `data_node` comes from netd, not from a symlink */
 	char node[OPTS_NAME_MAX + 1]; /* --node; "" for this node, or for any node if this is a job */
 	bool job;
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */

@@ -180,7 +180,7 @@ static json_t *inspect(json_t *args)
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
 							root_executed(pids)));
-	ckpt_check_data(pids, migrate_data(), checkpoint, reply);
+	ckpt_check_data(pids, migrate_data(), reply);
 	return reply;
 }
 

@@ -168,7 +168,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.dir = field_string(order, "dir"),
 		.parent = field_string(order, "parent"),
 		.data = run.opts.data,
-		.data_goes = field_true(order, "data"),
+		.copy_data = field_true(order, "data"),
 		.rounds = (unsigned int)field_int(order, "rounds"),
 		.init = run.space.first,
 		.root = field_true(order, "without_init") ? MAIN_PID : run.space.first,

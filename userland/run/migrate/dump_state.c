@@ -16,10 +16,10 @@
 #include "ckpt/outside.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
-#include "userland/lib/appfiles/data_departure.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/migrate/departure.h"
+#include "userland/run/app/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
@@ -31,7 +31,6 @@
 
 static pid_t *frozen_pids; /* from the worker's "frozen" to its "held" */
 static json_t *cpu;	   /* migrate_cpu() at the freeze */
-static int departure;	   /* result of departure_begin() */
 
 /*
  * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
@@ -45,19 +44,16 @@ void migrate_collect_state(void)
 	ckpt_dump_inspect(&o, frozen_pids);
 	json_decref(cpu);
 	cpu = migrate_cpu();
-	departure = departure_begin();
 }
 
 /* ---- Validating the images ---- */
 
 static void note_data(void)
 {
-	struct stat st;
-
 	free(migration.data);
 	migration.data = calloc((size_t)run.opts.n_data + 1, sizeof(*migration.data));
 	for (int i = 0; migration.data && i < run.opts.n_data; i++)
-		migration.data[i] = stat(run.opts.data[i], &st) == 0 ? st.st_ino : 0;
+		migration.data[i] = data_place_identity(run.opts.data[i]);
 }
 
 static int refuse(int err, const char *text, char error[CKPT_ERROR_MAX])
@@ -80,18 +76,12 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 		return refuse(-ECANCELED, "the operation was aborted", error);
 	}
 	/*
-	 * The data directories were on another node (see remote_start.c) but have since appeared here, and
+	 * The data directories were on another node (see start_at_data.c) but have since appeared here, and
 	 * the program now uses them.
 	 */
-	if (run.opts.data_node[0] && migration.data && migration.data[0]) {
+	if (run.opts.data_node[0] && !data_gate_is_closed() && migration.data && migration.data[0]) {
 		*remedy = "try again";
 		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
-	}
-	if (departure < 0) {
-		*remedy = "the application continues to run; make " DATA_DEPARTURE_DIR " writable";
-		snprintf(error, CKPT_ERROR_MAX, "cannot record that the data directories leave this node: %s",
-			 strerror(-departure));
-		return departure;
 	}
 	*remedy = "the application continues to run; see `netctl migrate --dry-run` for details";
 	err = ckpt_dump_recheck(&o, pids, error);

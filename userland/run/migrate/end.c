@@ -13,12 +13,13 @@
 #include "ckpt/processes.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/migrate/departure.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/home.h"
 #include "userland/run/base/logfile.h"
@@ -49,12 +50,27 @@ void migrate_data_remove(void)
 		if (fork() == 0) {
 			close_inherited_fds();
 			ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
-			ckpt_data_remove(run.opts.data);
+			data_place_remove(run.opts.data);
 		}
 		_exit(0);
 	}
 	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
 		;
+}
+
+/* netd repeats this step until it succeeds, provided that the directories are in the replicated table. */
+static void leave_data(const char *node)
+{
+	if (!node || !migration.data || !migrate_data())
+		return;
+	for (int i = 0; i < run.opts.n_data; i++) {
+		int err = migration.data[i] ? data_place_leave(run.opts.data[i], migration.data[i], node) : 0;
+
+		if (err < 0)
+			log_err("%s: cannot rename the old copy of %s, whose current copy is on %s: %s",
+				run.opts.name, run.opts.data[i], node, strerror(-err));
+	}
+	migrate_data_remove();
 }
 
 /* ---- Discarding the local copy ---- */
@@ -113,14 +129,11 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	}
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
-	if (run.state == RUN_FROZEN && !migrate_is_written(migration.phase))
-		departure_cancel(); /* no target can have the images, so this is the only copy */
 	destroy_local_copy(away ? field_string(args, "node")
 				: NULL); /* NULL: the application does not run on another node */
 	if (away)
-		departure_end(field_string(args, "node"));
-	else
-		departure_cancel();
+		leave_data(field_string(args, "node"));
+	data_gate_remove();
 	app_image_release();
 	relay_freeze(false);
 	if (!stays || (!away && run.state != RUN_MOVED)) {
@@ -130,7 +143,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 			run_say("%s was terminated by netd: %s", run.opts.name, why);
 		else if (!run.user_away && !run.opts.detach)
 			run_say("%s was terminated by netd", run.opts.name);
-		run_report(); /* it was started on another node; see remote_start.c */
+		run_report(); /* it was started on another node; see start_at_data.c */
 		run_end(stays ? RUN_EXIT : 0);
 		return;
 	}
@@ -165,8 +178,7 @@ void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
 	}
 	if (node) { /* otherwise the application has exited on the other node */
 		snprintf(run.place, sizeof(run.place), "%s", node);
-		ckpt_data_point(run.opts.data, node);
-		data_dirs_claim_links(run.opts.data, run.opts.name);
+		data_place_point(run.opts.data, node);
 	}
 	relay_stream_app(fd);
 	supervisor_ok(rq, NULL);
@@ -200,10 +212,7 @@ void migrate_ended(void)
 	worker_stop(&migration.mover);
 	worker_stop(&migration.holder);
 	migrate_lazy_stop();
-	if (!migrate_is_written(migration.phase))
-		departure_cancel();
-	else if (run.state != RUN_KILLED) /* the target may run the application, and netd will not say so */
-		departure_end(NULL);
+	data_gate_remove();
 	if (undo || migration.dirs != DIRS_NONE)
 		space_close(&run.space); /* stop all users of the directories first */
 	if (migration.dirs != DIRS_NONE)

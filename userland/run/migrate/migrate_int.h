@@ -12,7 +12,6 @@
  *   parent.c        source: validity of the parent images of an incremental dump
  *   dump.c          source: ready and dump, up to the freeze
  *   dump_state.c        source: state collected while the application is frozen
- *   departure.c     source: the record that the data directories are leaving
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
  *   takeover.c      target: the outcome if the worker is killed after `resume`
@@ -68,6 +67,7 @@ struct migrate_terms {
 	/* Target only. */
 	bool from_checkpoint; /* the images come from a checkpoint */
 	bool reconnect;	      /* set by `restore`: also restore the checkpoint's TCP connections */
+	bool data_recorded;   /* set by `restore`: netd decides the fate of the swapped --data directories */
 };
 
 /* Target: state of the data directories received with the images. */
@@ -75,6 +75,7 @@ enum migrate_dirs {
 	DIRS_NONE,
 	DIRS_STAGED,   /* unpacked next to their final paths */
 	DIRS_IN_PLACE, /* swapped into place; can be rolled back until the application runs */
+	DIRS_IN_DOUBT, /* in place, and the cluster may have made them the current copy */
 };
 
 struct migration {
@@ -91,9 +92,9 @@ struct migration {
 	int perf_fd;			   /* held open during a dump or restore */
 	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
 	/* Source only. */
-	int stream;   /* stream passed with `dump`, or -1 */
-	json_t *sent; /* sender's result if it arrived before `send`, or NULL */
-	ino_t *data;  /* inodes of the data directories at the freeze */
+	int stream;	/* stream passed with `dump`, or -1 */
+	json_t *sent;	/* sender's result if it arrived before `send`, or NULL */
+	uint64_t *data; /* identities of the data directories at the freeze */
 	/* Target only. */
 	/*
 	 * Target: what the restore worker can prepare before the freeze, or NULL. "sockets" has the expected

@@ -17,6 +17,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/outside.h"
 #include "ckpt/sockets/sockets.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/util/json_fields.h"
@@ -24,6 +25,7 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/run/app/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/app/home.h"
@@ -76,12 +78,15 @@ static bool pipes_are_ours(const struct ckpt_open *all)
 
 void migrate_data_over(bool stays)
 {
-	if (migration.dirs == DIRS_IN_PLACE && stays)
-		ckpt_data_arrived(run.opts.data);
-	else if (migration.dirs == DIRS_IN_PLACE)
-		ckpt_data_undo(run.opts.data);
+	/* netd commits or rolls back the directories that are in doubt, but not an image's writable layer. */
+	char *const *dirs = run.opts.data + (migration.dirs == DIRS_IN_DOUBT ? opts_n_volumes(&run.opts) : 0);
+
+	if (migration.dirs < DIRS_IN_PLACE)
+		data_place_forget(dirs);
+	else if (stays)
+		data_place_commit(dirs);
 	else
-		ckpt_data_forget(run.opts.data);
+		data_place_roll_back(dirs);
 	migrate_data_remove();
 	migration.dirs = DIRS_NONE;
 }
@@ -103,7 +108,8 @@ static void restore_unpacked(void)
 {
 	char error[CKPT_ERROR_MAX] = "";
 
-	migration.dirs = ckpt_data_swap(run.opts.data, error) == 0 ? DIRS_IN_PLACE : DIRS_STAGED;
+	migration.dirs = data_place_swap(run.opts.data, error, sizeof(error)) == 0 ? DIRS_IN_PLACE
+										   : DIRS_STAGED;
 	if (migration.dirs == DIRS_IN_PLACE && worker_tell(&migration.holder, "go") == 0)
 		return;
 	migrate_restore_undone();
@@ -159,6 +165,8 @@ static void restore_held(void)
 		app_set_pids(with_init);
 		run.state = RUN_RESTORED;
 		migrate_set_phase(TARGET_RESTORED);
+		if (migration.dirs == DIRS_IN_PLACE && migration.terms.data_recorded)
+			migration.dirs = DIRS_IN_DOUBT;
 		migrate_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
 					    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id));
 		/* Do the remaining work while the cluster commits the switchover. */
@@ -180,7 +188,7 @@ static void on_resumed(void)
 	run.state = RUN_RUNNING;
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
-	run.opts.data_node[0] = '\0';
+	data_gate_open();
 	/* Reply first, because packets stay queued until netd knows that the application runs. */
 	migrate_answer_ok(json_pack("{si si ss}", "pid", run.pid, "main", run.main_pid, "home", run.home));
 	pids = migrate_pids();
@@ -192,8 +200,10 @@ static void on_resumed(void)
 	migrate_perf_close();
 	migrate_lazy_runs();
 	migrate_drop_images();
-	if (migration.dirs == DIRS_IN_PLACE)
+	if (migration.dirs >= DIRS_IN_PLACE) {
+		migration.dirs = DIRS_IN_PLACE;
 		migrate_data_over(true);
+	}
 	migration.dirs = DIRS_NONE;
 	if (early_exit_status >= 0)
 		app_child_ended(&run.space, run.space.first, early_exit_status);
@@ -409,6 +419,7 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migration.terms.reconnect = field_true(args, "connect");
+	migration.terms.data_recorded = field_true(args, "data_recorded");
 	if (migration.phase == TARGET_STARTED)
 		begin_restore();
 	else if (migration.holder.busy)
@@ -463,8 +474,8 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 	if (!migrate_begin(rq, run.state == RUN_RESTORED, "a restored application"))
 		return;
 	migrate_set_phase(TARGET_RESUMES);
-	if (migration.dirs == DIRS_IN_PLACE)
-		ckpt_data_settle(run.opts.data);
+	if (migration.dirs >= DIRS_IN_PLACE)
+		data_place_settle(run.opts.data);
 	snprintf(run.here, sizeof(run.here), "%s", node ?: "");
 	if (!*run.home)
 		memcpy(run.home, run.here, sizeof(run.home));

@@ -15,7 +15,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/migrate/departure.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/local_tcp.h"
@@ -100,7 +99,6 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 
 	(void)fd;
 	if (run.state == RUN_KILLED) {
-		departure_cancel();
 		supervisor_ok(rq, NULL);
 		app_killed_here();
 		return;
@@ -179,7 +177,6 @@ void migrate_thawed(void)
 	}
 	migrate_perf_close();
 	relay_freeze(false);
-	departure_cancel();
 	run.state = RUN_RUNNING;
 	app_signals_release();
 	notice_stayed();

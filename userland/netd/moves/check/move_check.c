@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_groups.h"
 #include "move_data.h"
@@ -140,7 +141,7 @@ struct check_job {
 	json_t *cpu, *files, *data, *image, *program, *there, *refusals,
 		*notes; /* private copies for the worker thread */
 	char app[APP_NAME_MAX], source[64];
-	bool data_there;
+	bool data_there, data_recorded;
 	move_check_fn *done;
 	void *arg;
 };
@@ -180,7 +181,8 @@ static void check_work(uv_work_t *work)
 	}
 	if (*job->source) /* a restore reports the owner of a port itself */
 		move_check_ports(job->refusals, job->files, job->app);
-	move_data_check(&(struct move_data){job->data, job->files, job->app, job->source, job->data_there},
+	move_data_check(&(struct move_data){job->data, job->files, job->app, job->data_there,
+					    job->data_recorded},
 			job->refusals, job->notes);
 }
 
@@ -243,6 +245,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->data_there = move_follows_data(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
+		job->data_recorded = data_is_here(n, job->app, needs->desc);
 		job->refusals = json_array();
 		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)

@@ -12,7 +12,7 @@
 #include <sys/xattr.h>
 
 #include "move_check.h"
-#include "userland/lib/appfiles/data_departure.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
@@ -162,57 +162,23 @@ static void check_not_mounted(json_t *refusals, const char *dir)
 			    "a --data directory is a mount point on the target node and cannot be replaced");
 }
 
-/*
- * If another application's link were replaced, the next start of that application on this node would open
- * the incoming data. A link to the source leads to the incoming data under any name.
- */
-static void check_link_owner(const struct move_data *d, const char *dir, json_t *refusals)
+/* A link can name the next node only in a cluster whose table of data directories is not yet in use. */
+static void check_current(json_t *refusals, const char *dir, bool recorded)
 {
-	char reason[128 + NAME_MAX];
-	struct data_link link;
+	char node[DATA_LINK_MAX], reason[128];
 
-	if (!data_dirs_link(dir, &link) || !*link.app || strcmp(link.app, d->app) == 0 ||
-	    strcmp(link.node, d->source) == 0)
-		return;
-	snprintf(reason, sizeof(reason), "application %s finds its own data on %s through this link",
-		 link.app, link.node);
-	move_refuse(refusals, dir,
-		    "choose another node, or remove the link if that application will not be started on the "
-		    "target node again",
-		    reason);
-}
-
-/* If the directory was migrated again, its link names the next node. */
-static void refuse_missing(json_t *refusals, const char *dir)
-{
-	char reason[128], remedy[2 * PATH_MAX + 256];
-	struct data_link link;
-
-	if (!data_dirs_link(dir, &link)) {
-		move_refuse(refusals, dir,
-			    "`ls -l` on the other nodes shows which one has the directory; start the "
-			    "application there",
-			    "the directory does not exist on the target node");
-		return;
-	}
-	snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", link.node);
-	snprintf(remedy, sizeof(remedy),
-		 "start the application on %s, or run `ln -sfn %s:%s %s` and try again", link.node, link.node,
-		 dir, dir);
-	move_refuse(refusals, dir, remedy, reason);
-}
-
-static void check_current(json_t *refusals, const char *dir)
-{
-	struct data_departure departure;
-	struct stat st;
-
-	if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-		refuse_missing(refusals, dir);
-	else if (lgetxattr(dir, DATA_UNSETTLED, NULL, 0) >= 0)
+	if (data_dirs_link(dir, node)) {
+		snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
+		move_refuse(refusals, dir, "start the application on that node", reason);
+	} else if (!data_place_identity(dir)) {
+		move_refuse(
+			refusals, dir,
+			"mount its file system there, return to an old copy with `netctl data revert`, or "
+			"start afresh after `netctl data forget`",
+			"the directory does not exist on the target node");
+	} else if (!recorded && data_place_unsettled(dir)) {
 		move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
-	else if (data_departure_pending(dir, &departure))
-		move_refuse(refusals, dir, departure.remedy, departure.reason);
+	}
 }
 
 static void check_linked_directories(json_t *refusals, json_t *files)
@@ -247,7 +213,7 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 			continue;
 		check_unused(refusals, dir, d->app);
 		if (d->there && !image_is_layer(dir)) { /* the target creates a new layer */
-			check_current(refusals, dir);
+			check_current(refusals, dir, d->recorded);
 			continue;
 		}
 		find_parent(dir, &p);
@@ -255,7 +221,6 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 			check_space(d, i, &p, refusals);
 		check_features(d, dir, &p, notes);
 		check_not_mounted(refusals, dir);
-		check_link_owner(d, dir, refusals);
 	}
 	check_linked_directories(refusals, d->files);
 }
@@ -273,13 +238,4 @@ bool move_data_would_work(const char *dir)
 	works = !json_array_size(refusals);
 	json_decref(refusals);
 	return works;
-}
-
-void move_data_stayed(json_t *dirs)
-{
-	json_t *dir;
-	size_t i;
-
-	json_array_foreach(dirs, i, dir) if (json_is_string(dir))
-		data_departure_forget(json_string_value(dir));
 }

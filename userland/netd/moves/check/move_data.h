@@ -7,18 +7,15 @@
 #include <stdbool.h>
 
 struct move_data {
-	json_t *dirs;	    /* the --data directories */
-	json_t *files;	    /* has the requirements that ckpt/check/check_data.h describes */
-	const char *app;    /* the application's name */
-	const char *source; /* the node that it comes from, or "" for a checkpoint */
-	bool there;	    /* the directories are not copied, and must already be on this node */
+	json_t *dirs;	 /* the --data directories */
+	json_t *files;	 /* has the requirements that ckpt/check/check_data.h describes */
+	const char *app; /* the application's name */
+	bool there;	 /* the directories are not copied, and must already be on this node */
+	bool recorded;	 /* the table `data` knows them, so netd finishes an interrupted swap */
 };
 void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes);
 
 /* Returns true if `dir` could be a --data directory of an application that migrates to this node. */
 bool move_data_would_work(const char *dir);
-
-/* On the source, call after a rollback if the supervisor has died and cannot cancel the departure itself. */
-void move_data_stayed(json_t *dirs);
 
 #endif

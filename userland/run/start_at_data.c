@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Starts an application on the node to which an earlier instance's --data directories were migrated.
+ * Starts an application on the node that has the current copy of its --data directories.
  *
- * The application's first process starts here and waits for the directories (init.c). It is then migrated
- * to their node, where it continues. The supervisor stays here and relays stdio, signals and the exit
- * status, as after any migration. While that node is down the application waits, so a service comes back
- * when its data does. If the symlink is replaced by a directory in the meantime, the application starts
- * here.
+ * The application's first process starts here and waits (app/data_gate.h). It is then migrated to that node,
+ * where it continues. The supervisor stays here and relays stdio, signals and the exit status, as after any
+ * migration. While that node is down the application waits, so a service comes back when its data does, or
+ * when the operator returns to an old copy.
+ *
+ * netd names the node. In a cluster with nodes of release 0.2 it cannot, and the symlink that the last
+ * migration left in place of the directory decides.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/run/app/data_gate.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/base/worker.h"
@@ -63,31 +66,53 @@ static json_t *find_entry(const char *list, const char *key, const char *name)
 
 static bool data_is_local(void)
 {
-	struct stat st;
-
 	for (char **dir = run.opts.data; *dir; dir++)
-		if (lstat(*dir, &st) < 0 || !S_ISDIR(st.st_mode))
+		if (!data_place_identity(*dir))
 			return false;
 	return true;
 }
 
 /*
- * Waits until the application runs and the node is up or no longer a member. Returns false if the
- * directories have appeared on this node.
+ * Updates "node" in the order and tells the supervisor of a change; "" is this node. Returns NULL, or a new
+ * reference to netd's error.
  */
-static bool await_data_node(struct jsonline *to, const char *app, const char *node)
+static json_t *locate(struct jsonline *to, json_t *order)
+{
+	json_t *args = json_pack("{ss}", "app", run.opts.name), *out = NULL;
+	const char *node;
+
+	netdclient_call("data-locate", args, NULL, NULL, &out);
+	json_decref(args);
+	if (data_gate_is_closed() && json_object_get(out, "error"))
+		return out;
+	node = field_string(json_array_get(json_object_get(out, "result"), 0), "node");
+	if (!node && !data_gate_is_closed() && data_is_local())
+		node = "";
+	if (node && !field_equals(order, "node", node)) {
+		json_object_set_new(order, "node", json_string(node));
+		send_line(to, json_pack("{ss}", "node", node));
+	}
+	json_decref(out);
+	return NULL;
+}
+
+/* Waits until the application runs, and the directories are here or on a node that is up. Returns as locate(). */
+static json_t *await_data_node(struct jsonline *to, json_t *order)
 {
 	for (unsigned int waited = 0;;) {
-		json_t *its = find_entry("apps", "app", app), *there = find_entry("nodes", "node", node);
-		bool runs = field_equals(its, "state", "running"),
-		     down = there && !field_equals(there, "state", "up");
+		json_t *error = locate(to, order), *its, *there;
+		bool runs, down;
 
+		if (error || !*field_text(order, "node"))
+			return error;
+		its = find_entry("apps", "app", run.opts.name);
+		there = find_entry("nodes", "node", field_text(order, "node"));
+		runs = field_equals(its, "state", "running");
+		down = runs && !field_equals(there, "state", "up");
 		json_decref(its);
 		json_decref(there);
-		if (data_is_local())
-			return false;
 		if (runs && !down)
-			return true;
+			return NULL;
 		if (down && waited++ % REPORT_EVERY == 0)
 			send_line(to, json_pack("{sb}", "waits", waited == 1));
 		if (waited)
@@ -129,19 +154,18 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 
 static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *app = field_string(order, "app");
-	const char *node = field_string(order, "node");
 	json_t *error = NULL;
-	int err;
+	int err = 0;
 
 	for (int i = 0; i < TRIES; i++) {
 		json_decref(error);
 		if (i)
 			sleep(SLOW_POLL_S);
-		if (!await_data_node(to, app, node)) {
-			send_line(to, json_pack("{sb}", "here", 1));
+		error = await_data_node(to, order);
+		if (error)
+			continue;
+		if (!*field_text(order, "node"))
 			return 0;
-		}
 		error = try_migrate(order, true, &err);
 		if (!error && !err)
 			error = try_migrate(order, false, &err);
@@ -158,12 +182,8 @@ static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 
 static void failed(const char *error, const char *remedy)
 {
-	const char *dir = run.opts.data[0];
-
-	run_say("error: %s was migrated to %s, and %s cannot start there: %s%s%s", dir, run.opts.data_node,
+	run_say("error: %s is on %s, and %s cannot start there: %s%s%s", run.opts.data[0], run.opts.data_node,
 		run.opts.name, error, *remedy ? "; " : "", remedy);
-	run_say("%s.moved is out of date; use it only if the data on %s is lost: rm %s; mv %s.moved %s", dir,
-		run.opts.data_node, dir, dir, dir);
 	run_end(RUN_EXIT);
 }
 
@@ -171,28 +191,44 @@ static void report_waiting(bool first)
 {
 	if (first)
 		run_say("node %s is not up; %s is waiting for it", run.opts.data_node, run.opts.name);
+	if (first && data_gate_is_closed())
+		run_say("if %s is lost for good, `netctl data revert %s` returns to an old copy",
+			run.opts.data_node, run.opts.name);
 	run_report();
 	notify_pass(START_LONGER, strlen(START_LONGER));
 }
 
+static void follow(const char *node)
+{
+	snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", node);
+	run_say("%s is on %s; starting %s there", run.opts.data[0], node, run.opts.name);
+}
+
+static void start_here(void)
+{
+	worker_stop(&worker);
+	data_gate_open();
+	if (app_image_mount() < 0)
+		run_end(RUN_EXIT);
+	else
+		run_report();
+}
+
 static void on_worker_message(json_t *answer)
 {
-	const char *error = field_string(answer, "error");
+	const char *error = field_string(answer, "error"), *node = field_string(answer, "node");
 	json_t *still = json_object_get(answer, "waits");
 
 	if (still) {
 		report_waiting(json_is_true(still));
-		return;
-	}
-	worker_stop(&worker);
-	if (json_object_get(answer, "here")) {
-		run.opts.data_node[0] = '\0';
-		if (app_image_mount() < 0)
-			run_end(RUN_EXIT);
-		else
-			run_report();
-	} else if (error && run.opts.data_node[0]) {
-		failed(error, field_text(answer, "remedy"));
+	} else if (node && *node) {
+		follow(node);
+	} else if (node) {
+		start_here();
+	} else {
+		worker_stop(&worker);
+		if (error && run.opts.data_node[0])
+			failed(error, field_text(answer, "remedy"));
 	}
 }
 
@@ -202,14 +238,13 @@ static void on_worker_exit(void)
 		failed("the process that requested the migration was killed", "try again");
 }
 
-void follow_begin(void)
+void start_at_data(void)
 {
 	int err;
 
 	if (!run.opts.data_node[0])
 		return;
 	run_say("%s is on %s; starting %s there", run.opts.data[0], run.opts.data_node, run.opts.name);
-	data_dirs_claim_links(run.opts.data, run.opts.name); /* the name may differ from the earlier one */
 	worker.on_message = on_worker_message;
 	worker.ended = on_worker_exit;
 	err = worker_fork(&worker, migrate_worker,

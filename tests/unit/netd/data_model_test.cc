@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Runs seeded sequences of starts, migrations, restores, reverts and crashes against the transitions of a
+ * record and the real steps on disk. Each node has a directory tree of its own. A start must always find the
+ * latest content, and after healing every node's disk must agree with the record.
+ */
+#include <fcntl.h>
+#include <filesystem>
+#include <fstream>
+#include <gtest/gtest.h>
+#include <map>
+#include <random>
+#include <string>
+#include <unistd.h>
+
+extern "C" {
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/netd/apps/data/data_task.h"
+}
+
+namespace fs = std::filesystem;
+
+namespace {
+
+const char *const NODES[] = {"n1", "n2", "n3"};
+
+/* The steps of a migration or restore that have been done. */
+enum Step { IDLE, ANNOUNCED, STAGED, SWAPPED, SWITCHED, RESUMED };
+
+class World {
+      public:
+	explicit World(unsigned int seed) : random(seed)
+	{
+		char name[] = "/dev/shm/data-model-XXXXXX";
+
+		top = mkdtemp(name);
+		for (const char *node : NODES)
+			fs::create_directory(top + "/" + node);
+		fs::create_directory(dir("n1"));
+		write(dir("n1"), latest);
+		fs::create_directory(dir("n2"));
+		write(dir("n2"), "own");
+		v.generation = 1;
+		data_entry_add(&v, "n1")->state = DATA_ARRIVED;
+	}
+	~World()
+	{
+		fs::remove_all(top);
+	}
+
+	void act()
+	{
+		const std::string node = NODES[random() % 3];
+		const unsigned int dice = random() % 100;
+
+		if (dice < 35)
+			advance();
+		else if (dice < 65)
+			do_task(node, dice < 40);
+		else if (dice < 77)
+			announce(node, dice < 68);
+		else if (dice < 87)
+			start();
+		else if (dice < 93)
+			interrupt();
+		else if (dice < 97)
+			revert(node);
+		else if (step == IDLE && !data_is_current(entry(node)) && entry(node)->old)
+			data_entry_add(&v, node.c_str())->old = OLD_PRUNED;
+	}
+
+	void heal()
+	{
+		step = IDLE;
+		for (int i = 0; i < 4; i++)
+			for (const char *node : NODES)
+				do_task(node, false);
+		for (const char *node : NODES)
+			check_disk(node);
+		start();
+	}
+
+	unsigned int starts = 0, switchovers = 0, reverts = 0;
+
+      private:
+	std::mt19937 random;
+	std::string top, latest = "0", source, target, incoming;
+	std::map<std::string, std::string> left; /* the content of each node's copy when it was superseded */
+	struct data_value v = {};
+	Step step = IDLE;
+	bool restores = false;
+	unsigned int writes = 0;
+
+	std::string dir(const std::string &node)
+	{
+		return top + "/" + node + "/db";
+	}
+	const struct data_entry *entry(const std::string &node)
+	{
+		return data_entry(&v, node.c_str());
+	}
+	std::string current()
+	{
+		return data_current(&v)->node;
+	}
+	static void write(const std::string &at, const std::string &text)
+	{
+		std::ofstream(at + "/file") << text;
+	}
+	static std::string read(const std::string &at)
+	{
+		std::string text;
+
+		std::ifstream(at + "/file") >> text;
+		return text;
+	}
+
+	/* A node that crashes after the work on its disk does not record it. */
+	void do_task(const std::string &node, bool crashes)
+	{
+		std::string path = dir(node);
+		char *const dirs[] = {path.data(), nullptr};
+		char aside[PATH_MAX];
+		uint64_t identity;
+
+		if (step != IDLE || !data_task(entry(node)))
+			return;
+		ASSERT_EQ(0, data_task_run(entry(node), *dirs, current().c_str(), &identity));
+		if (!crashes)
+			data_task_done(&v, node.c_str(), identity);
+		for (int i = 0; i < DATA_ASIDES; i++)
+			if (data_place_aside(*dirs, i, aside))
+				fs::remove_all(aside);
+	}
+
+	void run_on(const std::string &node)
+	{
+		ASSERT_EQ(latest, read(dir(node))) << "the program runs on the wrong copy on " << node;
+		latest = std::to_string(++writes);
+		write(dir(node), latest);
+	}
+
+	void start()
+	{
+		const std::string node = current();
+
+		if (step != IDLE)
+			return;
+		if (entry(node)->state == DATA_CURRENT)
+			data_entry_add(&v, node.c_str())->state = DATA_ARRIVED;
+		for (int i = 0; i < 3; i++)
+			do_task(node, false);
+		ASSERT_EQ(DATA_NO_TASK, data_task(entry(node)));
+		run_on(node);
+		starts++;
+	}
+
+	void announce(const std::string &node, bool restore)
+	{
+		if (step != IDLE || data_task(entry(node)) ||
+		    (!restore && (node == current() || data_task(data_current(&v)))))
+			return;
+		restores = restore;
+		source = current();
+		target = node;
+		incoming = restore ? "checkpoint" + std::to_string(++writes) : read(dir(source));
+		data_entry_add(&v, node.c_str())->incoming = INCOMING_PENDING;
+		step = ANNOUNCED;
+	}
+
+	void advance()
+	{
+		std::string path = dir(target);
+		char *const dirs[] = {path.data(), nullptr};
+		char error[256];
+
+		switch (step) {
+		case IDLE:
+			return;
+		case ANNOUNCED:
+			close(data_copy_make(*dirs));
+			write(path + ".netssi/copy", incoming);
+			break;
+		case STAGED:
+			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
+			break;
+		case SWAPPED:
+			data_switch(&v, target.c_str(), 1);
+			left[source] = latest;
+			latest = restores ? incoming : latest;
+			switchovers++;
+			break;
+		case SWITCHED:
+			data_place_settle(dirs);
+			run_on(target);
+			if (random() % 2)
+				data_place_commit(dirs);
+			break;
+		case RESUMED:
+			if (!restores)
+				data_place_leave(dir(source).c_str(), entry(source)->identity,
+						 target.c_str());
+		}
+		step = step == RESUMED ? IDLE : Step(step + 1);
+	}
+
+	/* The operation ends. Supervisors that survive may clean up, and the source may take its copy back. */
+	void interrupt()
+	{
+		std::string path = dir(target);
+		char *const dirs[] = {path.data(), nullptr};
+
+		if (step != IDLE && step < SWAPPED && random() % 2)
+			data_place_roll_back(dirs);
+		if (step == SWITCHED && random() % 2)
+			data_place_settle(dirs);
+		if (step == SWITCHED && !restores && random() % 2)
+			data_take_back(&v, source.c_str());
+		step = IDLE;
+	}
+
+	void revert(const std::string &node)
+	{
+		if (step != IDLE || entry(node)->old != OLD_KEPT || data_is_current(entry(node)) ||
+		    data_task(entry(node)))
+			return;
+		left[current()] = latest;
+		latest = left[node];
+		data_revert(&v, node.c_str(), 1);
+		reverts++;
+	}
+
+	void check_disk(const std::string &node)
+	{
+		SCOPED_TRACE(node);
+		ASSERT_EQ(DATA_NO_TASK, data_task(entry(node)));
+		ASSERT_FALSE(fs::exists(dir(node) + ".netssi"));
+		if (node != current() && fs::exists(dir(node))) {
+			ASSERT_EQ("own", read(dir(node))) << "an outdated copy has stayed at the path";
+		}
+		if (entry(node)->old) {
+			ASSERT_EQ(left[node], read(dir(node) + DATA_MOVED));
+		}
+		if (node == "n2" && read(dir(node)) != "own") {
+			ASSERT_EQ("own", read(dir(node) + DATA_BEFORE)) << "the node's own data is lost";
+		}
+	}
+};
+
+} // namespace
+
+TEST(DataModel, NeverAnOldCopyAndAlwaysRecovered)
+{
+	const unsigned int seeds = getenv("FULL") ? 300 : 30;
+	unsigned int starts = 0, switchovers = 0, reverts = 0;
+
+	for (unsigned int seed = 1; seed <= seeds; seed++) {
+		SCOPED_TRACE("seed " + std::to_string(seed));
+		World world(seed);
+
+		for (int i = 0; i < 400; i++)
+			ASSERT_NO_FATAL_FAILURE(world.act());
+		ASSERT_NO_FATAL_FAILURE(world.heal());
+		starts += world.starts;
+		switchovers += world.switchovers;
+		reverts += world.reverts;
+	}
+	EXPECT_GT(starts, 3 * seeds);
+	EXPECT_GT(switchovers, 3 * seeds);
+	EXPECT_GT(reverts, seeds / 3);
+}
+
+TEST(DataRecord, NamesAreOrderedByTheirLastUse)
+{
+	struct data_value v = {};
+
+	for (const char *app : {"a", "b", "c", "d", "a", "e"})
+		data_use(&v, app, 1);
+	EXPECT_STREQ("e", v.names[0]);
+	EXPECT_STREQ("a", v.names[1]);
+	EXPECT_FALSE(data_has_name(&v, "b"));
+	data_drop_name(&v, "e");
+	EXPECT_STREQ("a", v.names[0]);
+	EXPECT_FALSE(data_has_name(&v, ""));
+}
+
+TEST(DataRecord, OnlyTheOldestSettledCopyMakesRoom)
+{
+	struct data_value v = {};
+
+	data_entry_add(&v, "0")->state = DATA_CURRENT;
+	for (int i = 1; i < DATA_NODES; i++)
+		data_switch(&v, std::to_string(i).c_str(), 1);
+	EXPECT_EQ(nullptr, data_entry_add(&v, "new"));
+	data_task_done(&v, "5", 1);
+	data_task_done(&v, "3", 1);
+	data_switch(&v, "new", 1);
+	EXPECT_EQ(OLD_NONE, data_entry(&v, "3")->old);
+	EXPECT_EQ(OLD_KEPT, data_entry(&v, "5")->old);
+}

@@ -1,0 +1,467 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Stages data directories and swaps them into place. These files may exist next to DIR:
+ *
+ *   DIR.netssi            staging directory, accessible only to root
+ *   DIR.netssi/copy       incoming content; after the swap, the old content of DIR
+ *   DIR.netssi/exchanged  symlink with the identity of the incoming content, made before the swap
+ *   DIR.netssi-N          content that is being removed
+ *   DIR.moved             content of DIR when the application left, or when it arrived and
+ *                         DIR.before already existed
+ *   DIR.before            this node's own earlier content; only its owner removes it
+ *
+ * From the swap until it is decided which node runs the application, the new content has the xattr
+ * DATA_UNSETTLED.
+ *
+ * The parent directory may belong to a user, who can change it at any time. Each step therefore resolves
+ * the path again, follows only root-owned symlinks, and verifies the owner and mode of DIR.netssi. Only the
+ * remove and settle steps use plain paths; if redirected, they can affect nothing but a DIR.netssi-N or the
+ * xattr.
+ */
+#include "userland/lib/appfiles/data_place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/proto/layer_path.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/fnv.h"
+
+#define STAGING_SUFFIX ".netssi"
+#define COPY	       "copy"
+#define EXCHANGED      "exchanged"
+#define LOCK_FILE      "/run/netssi/data.lock"
+
+struct place {
+	int above; /* parent directory of DIR */
+	int own;   /* DIR.netssi, or -1 */
+	const char *name;
+	char holder[NAME_MAX + 1], moved[NAME_MAX + 1], before[NAME_MAX + 1];
+};
+
+static void place_close(struct place *p)
+{
+	if (p->own >= 0)
+		close(p->own);
+	if (p->above >= 0)
+		close(p->above);
+}
+
+#define _place_ _cleanup_(place_close) struct place
+
+/* Returns 0 or -errno. On -ENOENT, DIR.netssi does not exist but the other fields are usable. */
+static int place_open(struct place *p, const char *dir, bool make)
+{
+	char above[PATH_MAX];
+	struct stat st;
+
+	*p = (struct place){.above = -1, .own = -1, .name = strrchr(dir, '/') + 1};
+	snprintf(above, sizeof(above), "%.*s", (int)(p->name - dir), dir);
+	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX, p->name) >= NAME_MAX - 2)
+		return -ENAMETOOLONG;
+	snprintf(p->moved, sizeof(p->moved), "%.*s" DATA_MOVED, NAME_MAX - 8, p->name);
+	snprintf(p->before, sizeof(p->before), "%.*s" DATA_BEFORE, NAME_MAX - 8, p->name);
+	p->above = safe_path_open(above, make);
+	if (p->above < 0)
+		return p->above;
+	if (make && mkdirat(p->above, p->holder, 0700) < 0)
+		return -errno;
+	p->own = openat(p->above, p->holder, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (p->own < 0)
+		return -errno;
+	return fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) ? -EPERM : 0;
+}
+
+/*
+ * Excludes other processes and threads from the steps on `dir` until the returned fd is closed. A lock on the
+ * parent directory would let its owner block root.
+ */
+static int lock_path(const char *dir)
+{
+	struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)(fnv1a(FNV1A_START, dir) >> 2), .l_len = 1};
+	int fd = open(LOCK_FILE, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+	if (fd >= 0)
+		TEMP_FAILURE_RETRY(fcntl(fd, F_OFD_SETLKW, &byte));
+	return fd;
+}
+
+static int sync_parent(const struct place *p, const char *dir)
+{
+	_close_ int fd = openat(p->above, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (image_is_layer(dir)) /* a writable layer does not survive a crash in any case */
+		return 0;
+	return fd < 0 || fsync(fd) < 0 ? -errno : 0;
+}
+
+static mode_t type_at(int above, const char *name)
+{
+	struct stat st;
+
+	return fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ? 0 : st.st_mode & S_IFMT;
+}
+
+/* Inode numbers are reused, and those of an overlay's directories change with each mount. */
+static uint64_t identity_at(int above, const char *name)
+{
+	union {
+		struct file_handle handle;
+		char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+	} u = {.handle.handle_bytes = MAX_HANDLE_SZ};
+	struct stat st;
+	int mount;
+
+	if (fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
+		return 0;
+	if (name_to_handle_at(above, name, &u.handle, &mount, AT_HANDLE_FID) < 0)
+		return st.st_ino;
+	return fnv1a_bytes(FNV1A_START, u.space + sizeof(u.handle), u.handle.handle_bytes) ?: 1;
+}
+
+uint64_t data_place_identity(const char *dir)
+{
+	return identity_at(AT_FDCWD, dir);
+}
+
+/* ---- old content ---- */
+
+/* Renames an entry out of the way, because removing it may be slow. */
+static int set_aside(const struct place *p, const char *name)
+{
+	char aside[NAME_MAX + 16];
+
+	for (int i = 0; i < DATA_ASIDES; i++) {
+		snprintf(aside, sizeof(aside), "%s-%d", p->holder, i);
+		if (renameat2(p->above, name, p->above, aside, RENAME_NOREPLACE) == 0 || errno == ENOENT)
+			return 0;
+	}
+	return -errno;
+}
+
+static bool is_unsettled(int above, const char *name)
+{
+	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	return fd >= 0 && fgetxattr(fd, DATA_UNSETTLED, NULL, 0) >= 0;
+}
+
+/* The mark is made before the swap and removed after its reversal. Release 0.2 makes it an empty file. */
+static bool is_exchanged(const struct place *p)
+{
+	char mark[32] = "";
+
+	if (readlinkat(p->own, EXCHANGED, mark, sizeof(mark) - 1) < 0)
+		return errno == EINVAL;
+	return strtoull(mark, NULL, 16) != identity_at(p->own, COPY);
+}
+
+/*
+ * Disposes of the content that the swap took out of DIR. This node's own data becomes DIR.before, or
+ * DIR.moved if DIR.before exists. A symlink, an empty directory or the remains of an interrupted migration
+ * are dropped.
+ */
+static int keep_old(const struct place *p)
+{
+	if (type_at(p->own, COPY) != S_IFDIR || is_unsettled(p->own, COPY) ||
+	    unlinkat(p->own, COPY, AT_REMOVEDIR) == 0 ||
+	    renameat2(p->own, COPY, p->above, p->before, RENAME_NOREPLACE) == 0)
+		return 0;
+	set_aside(p, p->moved);
+	return renameat2(p->own, COPY, p->above, p->moved, RENAME_NOREPLACE) < 0 ? -errno : 0;
+}
+
+/* Drops DIR.netssi. If the swap has happened, it becomes final. */
+static int drop_staging(const struct place *p)
+{
+	int err = is_exchanged(p) ? keep_old(p) : 0;
+
+	return err ?: set_aside(p, p->holder);
+}
+
+/* Runs `step` for each directory that has a DIR.netssi. */
+static int for_each_staged(char *const *dirs, int (*step)(const struct place *p), bool durably)
+{
+	int result = 0;
+
+	for (; dirs && *dirs; dirs++) {
+		_close_ int lock = lock_path(*dirs);
+		_place_ p;
+		int err = place_open(&p, *dirs, false);
+
+		if (err == 0)
+			result = step(&p) ?: (durably ? sync_parent(&p, *dirs) : 0) ?: result;
+		else if (err != -ENOENT && err != -ENOTDIR && err != -ELOOP && err != -EPERM)
+			result = err;
+	}
+	return result;
+}
+
+void data_place_forget(char *const *dirs)
+{
+	for_each_staged(dirs, drop_staging, false);
+}
+
+static void remove_tree(const char *tree)
+{
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		execlp("rm", "rm", "-rf", "--one-file-system", "--", tree, NULL);
+		_exit(127);
+	}
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+}
+
+bool data_place_aside(const char *dir, int n, char path[PATH_MAX])
+{
+	return snprintf(path, PATH_MAX, "%s" STAGING_SUFFIX "-%d", dir, n) < PATH_MAX &&
+	       type_at(AT_FDCWD, path);
+}
+
+void data_place_remove(char *const *dirs)
+{
+	char aside[PATH_MAX];
+
+	for (; dirs && *dirs; dirs++)
+		for (int i = 0; i < DATA_ASIDES; i++)
+			if (data_place_aside(*dirs, i, aside))
+				remove_tree(aside);
+}
+
+/* ---- incoming content ---- */
+
+int data_copy_open(const char *dir)
+{
+	_place_ p;
+	int err = place_open(&p, dir, false), fd;
+
+	if (err < 0)
+		return err;
+	fd = openat(p.own, COPY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+static int make_staging(const char *dir)
+{
+	_close_ int lock = lock_path(dir);
+	_place_ p;
+	int err = place_open(&p, dir, false);
+
+	if (err == 0)
+		drop_staging(&p);
+	else if (p.above >= 0) /* someone else's entry may have the name */
+		set_aside(&p, p.holder);
+	place_close(&p);
+	return place_open(&p, dir, true) ?: mkdirat(p.own, COPY, 0700) < 0 ? -errno : 0;
+}
+
+int data_copy_make(const char *dir)
+{
+	int err = make_staging(dir);
+
+	data_place_remove((char *const[]){(char *)dir, NULL}); /* free disk space for the new copy */
+	return err ?: data_copy_open(dir);
+}
+
+/* Exchanges the staging copy with DIR. */
+static int swap_one(const char *dir)
+{
+	_close_ int lock = lock_path(dir);
+	_close_ int copy = data_copy_open(dir);
+	_place_ p;
+	int err = place_open(&p, dir, false);
+	char mark[32];
+
+	if (err < 0 || copy < 0)
+		return err ?: copy;
+	fsetxattr(copy, DATA_UNSETTLED, "", 0, 0); /* some file systems lack xattrs */
+	snprintf(mark, sizeof(mark), "%" PRIx64, identity_at(p.own, COPY));
+	if (symlinkat(mark, p.own, EXCHANGED) < 0)
+		return -errno;
+	if (renameat2(p.own, COPY, p.above, p.name, RENAME_EXCHANGE) == 0 ||
+	    (errno == ENOENT && renameat2(p.own, COPY, p.above, p.name, RENAME_NOREPLACE) == 0))
+		return 0;
+	err = -errno;
+	unlinkat(p.own, EXCHANGED, 0);
+	return err;
+}
+
+/* Reverses swap_one(). The staging copy is absent if DIR did not exist before. */
+static int swap_back(const struct place *p)
+{
+	/* An application may have run on a directory that release 0.2 has settled. */
+	if (!is_exchanged(p) || (type_at(p->own, EXCHANGED) == S_IFREG && !is_unsettled(p->above, p->name)))
+		return 0;
+	if (renameat2(p->own, COPY, p->above, p->name, RENAME_EXCHANGE) < 0 &&
+	    (errno != ENOENT || (renameat(p->above, p->name, p->own, COPY) < 0 && errno != ENOENT)))
+		return -errno;
+	unlinkat(p->own, EXCHANGED, 0);
+	return 0;
+}
+
+/* A program may have started to use a directory during pre-copy, which follows the target's check. */
+static bool is_in_use(char *const *dirs, char *error, size_t size)
+{
+	struct data_user user;
+
+	for (; dirs && *dirs; dirs++) {
+		if (image_is_layer(*dirs) || !data_user_find(*dirs, &user))
+			continue;
+		snprintf(error, size, "cannot replace %s: %s", *dirs, user.reason);
+		return true;
+	}
+	return false;
+}
+
+int data_place_swap(char *const *dirs, char *error, size_t size)
+{
+	int i, err = 0;
+
+	if (is_in_use(dirs, error, size))
+		return -EBUSY;
+	for (i = 0; dirs && dirs[i] && !err; i++)
+		err = swap_one(dirs[i]);
+	if (!err)
+		return 0;
+	snprintf(error, size, "cannot replace %s: %s%s", dirs[i - 1], strerror(-err),
+		 err == -EBUSY ? "; it is a mount point: use a subdirectory instead"
+		 : err == -EXDEV
+			 ? "; it is in the lower layer of an overlay: replace it with a copy of itself"
+			 : "");
+	for_each_staged(dirs, swap_back, false);
+	return err;
+}
+
+static int roll_back(const struct place *p)
+{
+	return swap_back(p) ?: drop_staging(p);
+}
+
+int data_place_roll_back(char *const *dirs)
+{
+	return for_each_staged(dirs, roll_back, true);
+}
+
+void data_place_settle(char *const *dirs)
+{
+	for (; dirs && *dirs; dirs++)
+		lremovexattr(*dirs, DATA_UNSETTLED);
+}
+
+bool data_place_unsettled(const char *dir)
+{
+	return is_unsettled(AT_FDCWD, dir);
+}
+
+/* If the directory has come back to this node, the copy that it left behind is obsolete. */
+static int commit(const struct place *p)
+{
+	if (is_exchanged(p) && (type_at(p->own, COPY) == S_IFLNK || is_unsettled(p->own, COPY)))
+		set_aside(p, p->moved);
+	return drop_staging(p);
+}
+
+int data_place_commit(char *const *dirs)
+{
+	return for_each_staged(dirs, commit, true);
+}
+
+/* ---- source node, after the migration ---- */
+
+/* A full disk has no space for the link. The path is then left empty, which is just as safe. */
+static int replace_with_link(const struct place *p, const char *link)
+{
+	int err = set_aside(p, p->moved);
+
+	if (err < 0)
+		return err;
+	err = renameat2(p->above, p->name, p->above, p->moved,
+			symlinkat(link, p->above, p->moved) == 0 ? RENAME_EXCHANGE : RENAME_NOREPLACE);
+	return err < 0 ? -errno : 0;
+}
+
+int data_place_leave(const char *dir, uint64_t identity, const char *node)
+{
+	_close_ int lock = lock_path(dir);
+	_free_ char *link = NULL;
+	_place_ p;
+	const bool staged = place_open(&p, dir, false) == 0;
+	const uint64_t found = identity_at(p.above, p.name);
+
+	if (p.above < 0)
+		return p.above == -ENOENT ? 0 : p.above;
+	if (!found || (identity && found != identity))
+		return 0;
+	if (asprintf(&link, "%s:%s", node, dir) < 0)
+		return -ENOMEM;
+	return (staged ? commit(&p) : 0) ?: replace_with_link(&p, link) ?: sync_parent(&p, dir);
+}
+
+/* Does nothing if DIR.netssi exists, because the application is then migrating back to this node. */
+static void update_link(const char *dir, const char *node)
+{
+	_close_ int lock = lock_path(dir);
+	char link[PATH_MAX], last[DATA_LINK_MAX];
+	_place_ p = {.above = -1, .own = -1};
+
+	if (!data_dirs_link(dir, last) || strcmp(last, node) == 0 ||
+	    snprintf(link, sizeof(link), "%s:%s", node, dir) >= (int)sizeof(link) ||
+	    place_open(&p, dir, true) < 0)
+		return;
+	if (symlinkat(link, p.own, COPY) == 0)
+		renameat(p.own, COPY, p.above, p.name);
+	unlinkat(p.above, p.holder, AT_REMOVEDIR);
+}
+
+void data_place_point(char *const *dirs, const char *node)
+{
+	for (; dirs && *dirs; dirs++)
+		update_link(*dirs, node);
+}
+
+/* Someone may have created another DIR in the meantime, which is kept like this node's own data. */
+int data_place_return(const char *dir)
+{
+	_close_ int lock = lock_path(dir);
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.above < 0)
+		return p.above;
+	if (type_at(p.above, p.moved) == S_IFDIR) {
+		if (type_at(p.above, p.name) == S_IFLNK)
+			unlinkat(p.above, p.name, 0);
+		else if (unlinkat(p.above, p.name, AT_REMOVEDIR) < 0)
+			renameat2(p.above, p.name, p.above, p.before, RENAME_NOREPLACE);
+		if (renameat2(p.above, p.moved, p.above, p.name, RENAME_NOREPLACE) < 0)
+			return -errno;
+	}
+	return sync_parent(&p, dir);
+}
+
+int data_place_prune(const char *dir)
+{
+	_close_ int lock = lock_path(dir);
+	char node[DATA_LINK_MAX];
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.above < 0)
+		return p.above == -ENOENT ? 0 : p.above;
+	if (data_dirs_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
+		return -errno;
+	return set_aside(&p, p.moved);
+}

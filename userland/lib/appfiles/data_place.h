@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Puts copies of data directories (ssi-run --data) into place and out of the way. The supervisors call these
+ * functions during a migration. netd calls them to finish or reverse whatever a crash has interrupted, so
+ * every step may be repeated, and two processes may run steps at the same time.
+ *
+ *   target              swap       swaps in all staging copies or none, and marks them unsettled
+ *     told to resume    settle     clears the mark
+ *     switched over     commit     drops the old DIR, but keeps this node's own data as DIR.before
+ *     rolled back       roll_back  puts the old DIR back
+ *     before the swap   forget     drops the staging copy
+ *   source, migrated    leave      renames DIR to DIR.moved and leaves a dangling symlink to "NODE:DIR"
+ *     migrated again    point      updates such symlinks to name the new node
+ *     reverted          return     reverses `leave`
+ *                       prune      drops DIR.moved and the symlink
+ *   afterwards          remove     deletes what the other steps renamed to DIR.netssi-N; may be slow
+ *
+ * `dirs` is a NULL-terminated list of absolute paths. Functions that return int return 0 or -errno; the
+ * result of commit, roll_back, leave and return is then on disk.
+ */
+#ifndef SSI_DATA_PLACE_H
+#define SSI_DATA_PLACE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define DATA_MOVED  ".moved"
+#define DATA_BEFORE ".before"
+#define DATA_ASIDES 8 /* number of DIR.netssi-N names */
+
+/*
+ * Returns a number that distinguishes a directory from any other that takes its path, also after a reboot.
+ * Returns 0 if `dir` is not a directory.
+ */
+uint64_t data_place_identity(const char *dir);
+
+/*
+ * Create or open the staging copy of a directory. The copy is next to the directory, on the same file
+ * system, and accessible only to root. After the swap it holds the old content. Both return an fd or
+ * -errno; -EPERM means that the owner or mode of the staging directory has changed.
+ */
+int data_copy_make(const char *dir); /* creates an empty copy */
+int data_copy_open(const char *dir);
+
+int data_place_swap(char *const *dirs, char *error, size_t size);
+void data_place_settle(char *const *dirs);
+/* Returns true if a migration was interrupted between swap and settle. */
+bool data_place_unsettled(const char *dir);
+int data_place_commit(char *const *dirs);
+int data_place_roll_back(char *const *dirs);
+void data_place_forget(char *const *dirs);
+
+/*
+ * Does nothing if DIR is not the directory `identity`, unless that is 0. On shared storage, the target has
+ * already replaced DIR with the current copy.
+ */
+int data_place_leave(const char *dir, uint64_t identity, const char *node);
+void data_place_point(char *const *dirs, const char *node);
+int data_place_return(const char *dir);
+int data_place_prune(const char *dir);
+
+/* Builds the path DIR.netssi-N and returns true if it exists. */
+bool data_place_aside(const char *dir, int n, char path[PATH_MAX]);
+void data_place_remove(char *const *dirs);
+
+#endif

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Keeps the table `data` (sets/data_table.h) and the --data directories of this node consistent. The table
+ * stays empty while a node runs release 0.2; the functions then do nothing, and the supervisors follow links.
+ *
+ * `desc` is a supervisor's hello or the description in a checkpoint.
+ */
+#ifndef SSI_DATA_H
+#define SSI_DATA_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+struct kddm_batch;
+struct netd;
+
+int data_start(struct netd *n);
+void data_stop(void);
+/* Call when the tables can be trusted, and when a supervisor connects, whose directories may be unknown. */
+void data_reconcile(void);
+
+/* ---- starts ---- */
+
+/*
+ * `node` has the directories: it is "" for this node, and NULL if the table is not used or `error` is set.
+ * `error` is a borrowed answer_error(). Not called if netd shuts down.
+ */
+typedef void data_claim_fn(void *arg, const char *node, json_t *error);
+/*
+ * Makes `app`, whose name this node owns, the owner of the directories in `desc`. If they are on this node,
+ * also waits until they are in place. `done` may be NULL, and may be called before this function returns.
+ */
+void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg);
+
+/* ---- migrations and restores; functions that return int add to a batch and return 0 or -errno ---- */
+
+#define DATA_AGAIN_MS  20
+#define DATA_TRIES     500
+#define DATA_NOT_READY "a node has not yet put its copy of the data directories in order"
+
+/* Appends the blockers that keep the directories from being copied to `node`. */
+void data_check_target(struct netd *n, const char *app, json_t *desc, const char *node, json_t *refusals);
+/* Announces a copy on `node`. After -EAGAIN, try again every DATA_AGAIN_MS. */
+int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+			  const char *node);
+int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+/* Returns true if copies of the directories are announced on this node and are not yet the current ones. */
+bool data_is_expected(struct netd *n, const char *app);
+/* Makes those copies the current ones. */
+int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
+/* The same in a log entry of its own. `status` is 0 or -errno. */
+void data_arrive(struct netd *n, const char *app, void (*done)(void *arg, int status), void *arg);
+/* On the source, reverses the switchover to a node on which the application has never run. */
+int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+/* Returns the node that the table names for the directories, or NULL. */
+const char *data_node_of(struct netd *n, const char *app, json_t *desc);
+/* Returns true if the current copy is on this node. Its supervisor must then not replace it with a link. */
+bool data_is_here(struct netd *n, const char *app, json_t *desc);
+
+#endif

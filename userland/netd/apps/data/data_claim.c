@@ -1,0 +1,473 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Finds the record of each directory of a starting application, and makes the application its owner.
+ *
+ * An application gets the directory that it used before under the same path, wherever that is now. Otherwise
+ * the path means the directory that is on this node or has left it. If no record has that directory, a new one
+ * adopts it, together with the links and old copies that migrations without the table have left.
+ *
+ * Every start on the node with the directories writes their records, so that it conflicts with a concurrent
+ * `data revert` and with a start under another name.
+ */
+#include <stdio.h>
+
+#include "data_int.h"
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/host/later.h"
+
+#define POLL_MS 5
+#define FORGET	"`netctl data forget %s` makes the cluster forget that directory"
+
+struct claim {
+	struct claim *next;
+	struct netd *netd;
+	char app[APP_NAME_MAX], node[NODE_NAME_MAX]; /* `node` has the directories that were found so far */
+	json_t *desc, *seen, *error;
+	bool running; /* the application already runs with the directories of this node */
+	bool job;     /* a directory is recorded only when it migrates, because most jobs never run again */
+	uint64_t used_ms;
+	data_claim_fn *done;
+	void *arg;
+};
+
+static struct claim *claims;
+
+const char *data_dir_at(json_t *desc, size_t i)
+{
+	const char *dir = json_string_value(json_array_get(json_object_get(desc, "data"), i));
+
+	return dir && *dir == '/' && strlen(dir) < PATH_MAX && !image_is_layer(dir) ? dir : NULL;
+}
+
+bool data_is_busy(struct netd *n, const struct data_value *v, const char *app)
+{
+	const char *owner = v->names[0];
+	const struct kddm_object *latest;
+
+	if (v->idle || !strcmp(owner, app) ||
+	    !(objects_app(&n->sets, owner, NULL, NULL) || objects_move(&n->sets, owner, NULL, NULL)))
+		return false;
+	latest = data_table_latest(&n->sets, owner);
+	return !latest || v->used_ms >= data_of(latest)->used_ms;
+}
+
+uint64_t data_next_use(struct netd *n, const char *app)
+{
+	const struct kddm_object *latest = data_table_latest(&n->sets, app);
+	const uint64_t now = realtime_ms();
+
+	return latest && data_of(latest)->used_ms >= now ? data_of(latest)->used_ms + 1 : now;
+}
+
+static const char *self(const struct claim *c)
+{
+	return member_self_name(c->netd->member);
+}
+
+/* `remedy` may contain one %s, for `name`. Returns -EPERM. */
+__attribute__((format(printf, 5, 6))) static int refuse(struct claim *c, const char *dir, const char *remedy,
+							const char *name, const char *fmt, ...)
+{
+	char advice[256], why[256];
+	const char *gap = strstr(remedy, "%s");
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(why, sizeof(why), fmt, ap);
+	va_end(ap);
+	snprintf(advice, sizeof(advice), "%.*s%s%s", gap ? (int)(gap - remedy) : INT_MAX, remedy,
+		 gap ? name : "", gap ? gap + 2 : "");
+	c->error = answer_error(advice, "--data %s: %s", dir, why);
+	return -EPERM;
+}
+
+/* ---- following a path from node to node ---- */
+
+/* Returns the record of the directory that `node` has at the path, or that has left from there. */
+static const struct kddm_object *record_at(const struct claim *c, const char *node, const char *dir)
+{
+	const uint64_t identity = (uint64_t)field_int(data_look(c->seen, node, dir), "identity");
+	const struct kddm_object *obj;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		const struct data_entry *e = data_entry(data_of(obj), node);
+
+		if (!strcmp(data_of(obj)->path, dir) &&
+		    (e->state || e->incoming || (e->old && (!identity || identity == e->identity))))
+			return obj;
+	}
+	return NULL;
+}
+
+/* Follows links until a node has a record or no link. Returns that node. */
+static const char *follow_links(const struct claim *c, const char *node, const char *dir)
+{
+	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--)
+		node = field_string(data_look(c->seen, node, dir), "link") ?: node;
+	return node;
+}
+
+static bool leads_to(const struct claim *c, const char *from, const char *to, const char *dir)
+{
+	return strcmp(from, to) != 0 && !strcmp(follow_links(c, from, dir), to);
+}
+
+/*
+ * Links do not name their application. If they lead to an unrecorded directory elsewhere, this node's directory
+ * is either another application's, or one that a package has created and the application must not use.
+ */
+static int check_unambiguous(struct claim *c, const char *dir)
+{
+	const char *node, *elsewhere = NULL, *from = NULL;
+	json_t *looks;
+
+	json_object_foreach(c->seen, node, looks)
+	{
+		const char *end = follow_links(c, node, dir);
+
+		if (leads_to(c, node, self(c), dir))
+			return 0;
+		if (strcmp(end, node) != 0 && !record_at(c, end, dir) &&
+		    field_int(data_look(c->seen, end, dir), "identity")) {
+			elsewhere = end;
+			from = node;
+		}
+	}
+	if (!elsewhere)
+		return 0;
+	return refuse(c, dir, "start its application on that node first, or delete the link on %s", from,
+		      "the cluster has no record of the owner of a directory with this path that was "
+		      "migrated to %s",
+		      elsewhere);
+}
+
+/* ---- new records ---- */
+
+/* The links are the only evidence of the order in which the copies were current. */
+static void adopt_old_copies(const struct claim *c, struct data_value *v, const char *holder)
+{
+	const char *node;
+	json_t *looks;
+
+	json_object_foreach(c->seen, node, looks)
+	{
+		json_t *look = json_object_get(looks, v->path);
+		struct data_entry *e;
+
+		if (!json_object_get(look, "moved") || !leads_to(c, node, holder, v->path) ||
+		    !(e = data_entry_add(v, node)))
+			continue;
+		e->old = OLD_KEPT;
+		e->old_ms = (uint64_t)field_int(look, "link_ms");
+	}
+	for (struct data_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
+		v->generation += e->old;
+		data_for_each_entry(v, other)
+			e->old_generation += e->old && other->old && other->old_ms <= e->old_ms;
+	}
+}
+
+static int new_record(struct claim *c, const char *dir, const char *node, struct data_value *v)
+{
+	json_t *look = data_look(c->seen, node, dir);
+	const bool here = !strcmp(node, self(c));
+
+	if (here && !look)
+		return refuse(c, dir, "check the disk, and try again", "",
+			      "this node did not respond in time");
+	if (here && !c->running && !c->job && check_unambiguous(c, dir) < 0)
+		return -EPERM;
+	if (here && !field_int(look, "identity"))
+		return refuse(c, dir, "create it", "", "%s", strerror(ENOENT));
+	if (look && !field_int(look, "identity"))
+		return refuse(c, dir, "start the application on the node that has the directory", "",
+			      "the link leads to %s, which does not have the directory", node);
+	if (field_true(look, "unsettled") && !c->running)
+		return refuse(c, dir, DATA_UNSETTLED_REMEDY, "", "on %s, " DATA_UNSETTLED_REASON, node);
+	*v = (struct data_value){.generation = 1, .since_ms = realtime_ms()};
+	strcpy(v->path, dir);
+	data_entry_add(v, node)->state = look ? DATA_ARRIVED : DATA_PRESUMED;
+	adopt_old_copies(c, v, node);
+	return 0;
+}
+
+/* Returns a directory of the claim that gets a new record and overlaps the record `v`, or NULL. */
+static const char *new_overlap(const struct claim *c, const struct data_value *v)
+{
+	const char *dir;
+
+	data_for_each_dir(c->desc, i, dir)
+	{
+		if (data_dirs_overlap(dir, v->path) && !data_table_find(&c->netd->sets, c->app, dir) &&
+		    !record_at(c, follow_links(c, self(c), dir), dir))
+			return dir;
+	}
+	return NULL;
+}
+
+/*
+ * A new directory takes the place of an idle one above or below it that has never migrated, and of an old copy
+ * whose link the user has replaced.
+ */
+static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_object *obj)
+{
+	const struct data_entry *e = data_entry(data_of(obj), c->node);
+	const char *owner = data_of(obj)->names[0], *dir = *e->node ? new_overlap(c, data_of(obj)) : NULL;
+	const bool same = dir && !strcmp(dir, data_of(obj)->path);
+	struct data_value v;
+
+	if (!dir || (!same && !e->state && !e->incoming) || (c->job && !same && e->state != DATA_STALE))
+		return 0;
+	object_read(obj, &v, sizeof(v));
+	if (same)
+		data_entry_add(&v, c->node)->old = OLD_NONE;
+	else if (data_is_busy(c->netd, &v, c->app))
+		return refuse(c, dir, "give each application its own directory", "",
+			      "overlaps a data directory of application %s", owner);
+	else if (v.generation == 1)
+		memset(v.entries, 0, sizeof(v.entries));
+	else
+		return refuse(c, dir, "choose another directory; " FORGET, owner,
+			      "overlaps %s, a data directory of application %s", v.path, owner);
+	return data_table_put(b, &c->netd->sets, obj, &v);
+}
+
+/* ---- existing records ---- */
+
+/* Checks that the user who names this node's path can only mean the directory `v`. */
+static int check_new_name(struct claim *c, const struct data_value *v, const char *node)
+{
+	const char *owner = v->names[0];
+
+	if (data_entry(v, node)->incoming)
+		return refuse(c, v->path, "try again in a moment", "",
+			      "application %s is bringing its directory with this path to %s", owner, node);
+	if (c->running || !(json_object_get(data_look(c->seen, self(c), v->path), "before") ||
+			    (strchr(owner, '@') && strchr(c->app, '@'))))
+		return 0;
+	return refuse(c, v->path, "use that name or another directory; " FORGET, owner,
+		      "on this node, the path belongs to application %s", owner);
+}
+
+/* Sets *obj to the record, or to NULL if `v` is new. Returns 0 or -EPERM. */
+static int resolve(struct claim *c, const char *dir, const struct kddm_object **obj, struct data_value *v)
+{
+	*obj = data_table_find(&c->netd->sets, c->app, dir);
+	if (!*obj) {
+		const char *node = follow_links(c, self(c), dir);
+
+		*obj = record_at(c, node, dir);
+		if (!*obj)
+			return new_record(c, dir, node, v);
+		if (check_new_name(c, data_of(*obj), node) < 0)
+			return -EPERM;
+	}
+	object_read(*obj, v, sizeof(*v));
+	if (!data_current(v) || data_is_busy(c->netd, v, c->app))
+		return refuse(c, dir, "stop that application, or give each application its own directory", "",
+			      "application %s uses this directory", v->names[0]);
+	return 0;
+}
+
+/* ---- the write ---- */
+
+/* Returns 1 if the batch has a change, or else 0 or -errno. */
+static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uint64_t used_ms)
+{
+	const struct kddm_object *obj, *latest = data_table_latest(&c->netd->sets, c->app);
+	const struct data_entry *current;
+	struct data_value v;
+	bool here, fresh;
+
+	if (resolve(c, dir, &obj, &v) < 0)
+		return -EPERM;
+	current = data_current(&v);
+	if (*c->node && strcmp(c->node, current->node) != 0)
+		return refuse(c, dir, "`netctl data` shows where each one is", "",
+			      "not on the same node as the other data directories");
+	strcpy(c->node, current->node);
+	here = !strcmp(c->node, self(c));
+	if (!obj && here && c->job)
+		return 0;
+	/* A start that waits for another node asks again and again, and must not write each time. */
+	fresh = obj && !strcmp(v.names[0], c->app) &&
+		v.used_ms == (here ? c->used_ms : data_of(latest)->used_ms);
+	data_use(&v, c->app, used_ms);
+	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
+		data_entry_add(&v, c->node)->state = DATA_ARRIVED;
+	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;
+}
+
+/* An application that starts without directories leaves its earlier ones to other applications. */
+static int idle_fill(struct claim *c, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	int err = KDDM_NO_CHANGE;
+	struct data_value v;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (data_of(obj)->idle || strcmp(data_of(obj)->names[0], c->app) != 0)
+			continue;
+		object_read(obj, &v, sizeof(v));
+		v.idle = true;
+		err = data_table_put(b, &c->netd->sets, obj, &v);
+		if (err < 0)
+			break;
+	}
+	return err;
+}
+
+static int claim_fill(void *arg, struct kddm_batch *b)
+{
+	struct claim *c = arg;
+	const struct kddm_object *obj;
+	bool changed = false;
+	uint64_t used_ms;
+	const char *dir;
+	int err;
+
+	if (!c->netd->apps)
+		return KDDM_NO_CHANGE;
+	if (!data_dir_at(c->desc, 0))
+		return idle_fill(c, b);
+	used_ms = data_next_use(c->netd, c->app);
+	*c->node = '\0';
+	data_for_each_dir(c->desc, i, dir)
+	{
+		err = claim_dir(c, b, dir, used_ms);
+		if (err < 0)
+			return err;
+		changed |= err;
+	}
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		err = make_room(c, b, obj);
+		if (err < 0)
+			return err;
+	}
+	c->used_ms = used_ms;
+	return changed ? 0 : KDDM_NO_CHANGE;
+}
+
+/* ---- the course of a claim ---- */
+
+static void claim_end(struct claim *c)
+{
+	struct claim **p = &claims;
+
+	while (*p != c)
+		p = &(*p)->next;
+	*p = c->next;
+	if (c->netd->apps && c->done)
+		c->done(c->arg, c->error ? NULL : strcmp(c->node, self(c)) ? c->node : "", c->error);
+	else if (c->netd->apps && c->error)
+		log_warn("application %s: %s; %s", c->app, field_text(c->error, "error"),
+			 field_text(c->error, "remedy"));
+	json_decref(c->desc);
+	json_decref(c->seen);
+	json_decref(c->error);
+	free(c);
+}
+
+static void await_tasks(void *arg)
+{
+	struct claim *c = arg;
+	const char *dir;
+
+	data_for_each_dir(c->netd->apps ? c->desc : NULL, i, dir)
+	{
+		const struct kddm_object *obj = data_table_find(&c->netd->sets, c->app, dir);
+		const int err = data_settle_error(dir);
+
+		if (!obj || !data_task(data_entry(data_of(obj), self(c))))
+			continue;
+		if (!err) {
+			later_call(c->netd->loop, POLL_MS, await_tasks, c);
+			return;
+		}
+		refuse(c, dir,
+		       err == -ENOENT ? "mount or create it, or see `netctl data`" : "repair the disk", "",
+		       "%s", strerror(-err));
+		break;
+	}
+	claim_end(c);
+}
+
+static void on_written(void *arg, int status, uint64_t index)
+{
+	struct claim *c = arg;
+
+	(void)index;
+	if (status < 0 && !c->error)
+		c->error = answer_error("see `netctl status`", "cannot record the data directories: %s",
+					answer_why(status, NULL));
+	if (c->netd->apps && !c->error && c->done && !strcmp(c->node, self(c)))
+		await_tasks(c);
+	else
+		claim_end(c);
+}
+
+static void on_surveyed(void *arg, json_t *seen)
+{
+	static const struct kddm_write write = {.fill = claim_fill, .done = on_written};
+	struct claim *c = arg;
+
+	c->seen = json_incref(seen);
+	if (c->netd->apps)
+		kddm_write_begin(c->netd->kddm, &write, c);
+	else
+		claim_end(c);
+}
+
+static bool knows_all(struct netd *n, const char *app, json_t *desc)
+{
+	const char *dir;
+
+	data_for_each_dir(desc, i, dir)
+	{
+		if (!data_table_find(&n->sets, app, dir))
+			return false;
+	}
+	return true;
+}
+
+void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg)
+{
+	struct app_value v = {0};
+	struct claim *c;
+
+	if (!desc || !(data_dir_at(desc, 0) || data_table_latest(&n->sets, app)) || !data_table_is_used(n)) {
+		if (done)
+			done(arg, NULL, NULL);
+		return;
+	}
+	objects_app(&n->sets, app, &v, NULL);
+	c = must(malloc(sizeof(*c)));
+	*c = (struct claim){
+		.next = claims, .netd = n, .desc = json_deep_copy(desc), .done = done, .arg = arg};
+	c->running = !field_equals(desc, "state", "starting") && !*field_text(desc, "data_node");
+	c->job = v.rules.job && !c->running;
+	snprintf(c->app, sizeof(c->app), "%s", app);
+	claims = c;
+	if (knows_all(n, app, desc))
+		on_surveyed(c, NULL);
+	else
+		data_survey(n, json_object_get(desc, "data"), false, on_surveyed, c);
+}
+
+bool data_adopt(struct netd *n, const char *app, json_t *desc)
+{
+	const struct claim *c = claims;
+
+	if (knows_all(n, app, desc))
+		return true;
+	while (c && strcmp(c->app, app) != 0)
+		c = c->next;
+	if (!c)
+		data_claim(n, app, desc, NULL, NULL);
+	return false;
+}

@@ -1,0 +1,485 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The commands about data directories, in the notation of ctl/ctl.h:
+ *
+ *   data         sizes?              -> app dir node path state generation bytes since earlier_apps
+ *   data-revert  app node? dry_run?  -> as data; from from_generation
+ *   data-prune   app node? dry_run?  -> as data
+ *   data-forget  app dir?            -> as data
+ *   data-locate  app                 -> node?    for a waiting supervisor; see data_claim_fn
+ */
+#include <stdio.h>
+
+#include "data_int.h"
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/later.h"
+
+#define POLL_MS	  20
+#define SETTLE_MS 5000 /* how long the command waits for the nodes that are up */
+#define LISTED	  "`netctl data` lists the directories and their copies"
+
+struct command {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *args, *seen, *result;
+	const char *app, *node, *dir; /* NULL: all */
+	/* Fills c->result and the batch. Returns 0, KDDM_NO_CHANGE, or -errno after failing the request. */
+	int (*plan)(struct command *c, struct kddm_batch *b);
+	unsigned int tries;
+};
+
+static bool is_up(struct netd *n, const char *node)
+{
+	return member_alive(n->member, member_find(n->member, node));
+}
+
+static bool selects(const struct command *c, const struct data_value *v)
+{
+	return (!c->app || data_has_name(v, c->app)) && (!c->dir || !strcmp(v->path, c->dir));
+}
+
+/* ---- listing ---- */
+
+static json_t *row(const struct data_value *v, const char *node, const char *suffix, const char *state,
+		   uint64_t generation, uint64_t since_ms, json_t *look)
+{
+	json_t *earlier = json_array();
+
+	for (int i = 1; i < DATA_NAMES && *v->names[i]; i++)
+		json_array_append_new(earlier, json_string(v->names[i]));
+	return json_pack("{ss ss ss ss+ ss so sO? so so}", "app", v->names[0], "dir", v->path, "node", node,
+			 "path", v->path, suffix, "state", state, "generation",
+			 generation ? json_integer((json_int_t)generation) : json_null(), "bytes",
+			 json_object_get(look, "bytes"), "since", ctl_time(since_ms), "earlier_apps",
+			 earlier);
+}
+
+/* Returns true if the old copy is still at the path DIR. */
+static bool is_unmoved(const struct data_entry *e, json_t *look)
+{
+	const uint64_t identity = (uint64_t)field_int(look, "identity");
+
+	return identity && (e->state == DATA_STALE || identity == e->identity);
+}
+
+static json_t *old_row(const struct command *c, const struct data_value *v, const struct data_entry *e)
+{
+	json_t *look = data_look(c->seen, e->node, v->path);
+	const bool unmoved = is_unmoved(e, look);
+
+	return row(v, e->node, unmoved ? "" : DATA_MOVED, "old", e->old_generation, e->old_ms,
+		   unmoved ? look : json_object_get(look, "moved"));
+}
+
+/* The user may have deleted the copy, which only a node that is up can tell. */
+static bool has_old_copy(const struct command *c, const struct data_value *v, const struct data_entry *e)
+{
+	json_t *look = data_look(c->seen, e->node, v->path);
+
+	return e->old == OLD_KEPT && !data_is_current(e) &&
+	       (!look || is_unmoved(e, look) || json_object_get(look, "moved"));
+}
+
+static void list_replaced(json_t *rows, const struct data_value *v, const char *node, json_t *look,
+			  const char *suffix)
+{
+	json_t *copy = json_object_get(look, suffix + 1);
+
+	if (copy)
+		json_array_append_new(rows, row(v, node, suffix, "replaced", 0,
+						(uint64_t)field_int(copy, "ms"), copy));
+}
+
+static void list_record(const struct command *c, const struct data_value *v, json_t *rows)
+{
+	const struct data_entry *current = data_current(v);
+	json_t *look = current ? data_look(c->seen, current->node, v->path) : NULL;
+
+	if (!current)
+		return;
+	json_array_append_new(rows, row(v, current->node, "",
+					!is_up(c->netd, current->node)	       ? "unreachable"
+					: look && !field_int(look, "identity") ? "missing"
+									       : "current",
+					v->generation, v->since_ms, look));
+	list_replaced(rows, v, current->node, look, DATA_MOVED);
+	data_for_each_entry(v, e)
+	{
+		if (has_old_copy(c, v, e))
+			json_array_append_new(rows, old_row(c, v, e));
+		if (e->state || e->old)
+			list_replaced(rows, v, e->node, data_look(c->seen, e->node, v->path), DATA_BEFORE);
+	}
+}
+
+static int by_owner(const void *a, const void *b)
+{
+	const struct data_value *const *x = a, *const *y = b;
+
+	return strcmp((*x)->names[0], (*y)->names[0]) ?: strcmp((*x)->path, (*y)->path);
+}
+
+static int plan_list(struct command *c, struct kddm_batch *b)
+{
+	_free_ const struct data_value **all = must(calloc(kddm_count(c->netd->sets.data) + 1, sizeof(*all)));
+	const struct kddm_object *obj;
+	size_t n = 0;
+
+	(void)b;
+	kddm_for_each(c->netd->sets.data, obj) all[n++] = data_of(obj);
+	qsort(all, n, sizeof(*all), by_owner);
+	for (size_t i = 0; i < n; i++)
+		list_record(c, all[i], c->result);
+	return KDDM_NO_CHANGE;
+}
+
+/* ---- revert ---- */
+
+static bool can_return(const struct command *c, const struct data_value *v, const struct data_entry *e)
+{
+	return has_old_copy(c, v, e) && !data_task(e) && data_look(c->seen, e->node, v->path);
+}
+
+/* Returns the node with the chosen or the newest copy, or NULL after failing the request. */
+static const char *choose_copy(struct command *c, const struct data_value *v)
+{
+	const struct data_entry *best = NULL;
+
+	data_for_each_entry(v, e)
+	{
+		if (has_old_copy(c, v, e) &&
+		    (c->node ? !strcmp(e->node, c->node) : is_up(c->netd, e->node)) &&
+		    (!best || e->old_generation > best->old_generation))
+			best = e;
+	}
+	if (!best)
+		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: %s has no old copy on %s", c->app, v->path,
+			 c->node ?: "a node that is up");
+	return best ? best->node : NULL;
+}
+
+static bool uses_current_copy(struct netd *n, const struct data_value *v)
+{
+	struct app_value app;
+
+	return objects_move(&n->sets, v->names[0], NULL, NULL) ||
+	       (objects_app(&n->sets, v->names[0], &app, NULL) &&
+		!strcmp(member_name(n->member, app.node), data_current(v)->node));
+}
+
+static int revert_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj,
+			 const char *node)
+{
+	const struct data_entry *e = data_entry(data_of(obj), node);
+	const char *from = data_current(data_of(obj))->node;
+	struct data_value v;
+	json_t *o;
+
+	object_read(obj, &v, sizeof(v));
+	if (uses_current_copy(c->netd, &v)) {
+		ctl_fail(c->request, CTL_FAILED, "stop the application first", "%s is running with %s on %s",
+			 v.names[0], v.path, from);
+		return -EPERM;
+	}
+	if (!can_return(c, &v, e)) {
+		ctl_fail(c->request, CTL_FAILED, "try again when that node is up and its disk is writable",
+			 "%s: %s has no usable old copy of %s", c->app, node, v.path);
+		return -EPERM;
+	}
+	o = old_row(c, &v, e);
+	json_object_update_new(o, json_pack("{ss sI}", "from", from, "from_generation",
+					    (json_int_t)v.generation));
+	json_array_append_new(c->result, o);
+	data_revert(&v, node, realtime_ms());
+	return data_table_put(b, &c->netd->sets, obj, &v);
+}
+
+/* The directories of the application's last start return together, so that they match. */
+static int plan_revert(struct command *c, struct kddm_batch *b)
+{
+	const struct kddm_object *obj = data_table_latest(&c->netd->sets, c->app);
+	const struct data_value *latest = obj ? data_of(obj) : NULL;
+	const char *node = latest ? choose_copy(c, latest) : NULL;
+	int err = node ? 0 : -EPERM;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (!err && selects(c, data_of(obj)) && data_of(obj)->used_ms == latest->used_ms &&
+		    data_current(data_of(obj)))
+			err = revert_record(c, b, obj, node);
+	}
+	return err ?: field_true(c->args, "dry_run") ? KDDM_NO_CHANGE : 0;
+}
+
+/* ---- prune ---- */
+
+static int prune_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
+{
+	const size_t before = json_array_size(c->result);
+	const struct data_entry *current = data_current(data_of(obj));
+	struct data_value v;
+
+	object_read(obj, &v, sizeof(v));
+	for (struct data_entry *e = v.entries; e < v.entries + DATA_NODES; e++) {
+		if (e->old != OLD_KEPT || data_is_current(e) || (c->node && strcmp(e->node, c->node) != 0))
+			continue;
+		json_array_append_new(c->result, old_row(c, &v, e));
+		e->old = OLD_PRUNED;
+	}
+	if (json_array_size(c->result) == before)
+		return 0;
+	if (current && field_int(data_look(c->seen, current->node, v.path), "identity") &&
+	    !objects_move(&c->netd->sets, v.names[0], NULL, NULL))
+		return data_table_put(b, &c->netd->sets, obj, &v);
+	ctl_fail(c->request, CTL_FAILED,
+		 "try again later, or return to an old copy with `netctl data revert`",
+		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing or "
+		 "migrating",
+		 c->app, v.path);
+	return -EPERM;
+}
+
+static int plan_prune(struct command *c, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	int err = 0;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (!err && selects(c, data_of(obj)))
+			err = prune_record(c, b, obj);
+	}
+	return err ?: json_array_size(c->result) && !field_true(c->args, "dry_run") ? 0 : KDDM_NO_CHANGE;
+}
+
+/* ---- forget ---- */
+
+/* Without the record, nothing would keep a start from using a copy that a node has yet to put in order. */
+static const char *unsettled_node(struct netd *n, const struct data_value *v)
+{
+	data_for_each_entry(v, e)
+	{
+		if ((e->state == DATA_STALE || e->incoming) && member_find(n->member, e->node))
+			return e->node;
+	}
+	return NULL;
+}
+
+static int forget_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
+{
+	struct data_value v;
+
+	object_read(obj, &v, sizeof(v));
+	if (!strcmp(v.names[0], c->app) && data_is_busy(c->netd, &v, "")) {
+		ctl_fail(c->request, CTL_FAILED, "stop the application first", "%s is running with %s",
+			 c->app, v.path);
+		return -EPERM;
+	}
+	list_record(c, &v, c->result);
+	data_drop_name(&v, c->app);
+	if (!*v.names[0] && unsettled_node(c->netd, &v)) {
+		ctl_fail(c->request, CTL_FAILED,
+			 "bring that node up, repair its disk, or remove it with `netctl leave`",
+			 "%s: %s has not yet moved its outdated copy of %s aside", c->app,
+			 unsettled_node(c->netd, &v), v.path);
+		return -EPERM;
+	}
+	if (!*v.names[0])
+		memset(v.entries, 0, sizeof(v.entries));
+	return data_table_put(b, &c->netd->sets, obj, &v);
+}
+
+static int plan_forget(struct command *c, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	int err = 0;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (!err && selects(c, data_of(obj)))
+			err = forget_record(c, b, obj);
+	}
+	return err;
+}
+
+/* ---- the course of a command: survey, plan, write, wait for the nodes ---- */
+
+static void command_free(struct command *c)
+{
+	json_decref(c->args);
+	json_decref(c->seen);
+	json_decref(c->result);
+	free(c);
+}
+
+static bool has_tasks(const struct command *c)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		data_for_each_entry(data_of(obj), e)
+		{
+			if (data_task(e) && selects(c, data_of(obj)) && is_up(c->netd, e->node))
+				return true;
+		}
+	}
+	return false;
+}
+
+static void await_nodes(void *arg)
+{
+	struct command *c = arg;
+
+	if (c->netd->apps && c->plan != plan_forget && has_tasks(c) && c->tries++ < SETTLE_MS / POLL_MS) {
+		later_call(c->netd->loop, POLL_MS, await_nodes, c);
+		return;
+	}
+	ctl_ok(c->request, json_incref(c->result));
+	command_free(c);
+}
+
+static void plan_and_write(struct command *c);
+
+static void on_written(void *arg, const struct kddm_result *result)
+{
+	struct command *c = arg;
+	int status = kddm_result_error(result);
+
+	if (!status) {
+		await_nodes(c);
+	} else if (c->netd->apps && (status == -ESTALE || status == -ENOENT)) {
+		plan_and_write(c);
+	} else {
+		ctl_fail_status(c->request, status, c->app);
+		command_free(c);
+	}
+}
+
+/* Returns the paths of the selected records, as a new reference. */
+static json_t *selected_paths(const struct command *c)
+{
+	const struct kddm_object *obj;
+	json_t *paths = json_array();
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (selects(c, data_of(obj)) && data_current(data_of(obj)))
+			json_array_append_new(paths, json_string(data_of(obj)->path));
+	}
+	return paths;
+}
+
+static void plan_and_write(struct command *c)
+{
+	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, true);
+	json_t *paths = selected_paths(c);
+	int err = c->app && !json_array_size(paths) ? -ENOENT : 0;
+
+	json_decref(paths);
+	json_array_clear(c->result);
+	err = err ?: c->plan(c, b);
+	if (!err) {
+		kddm_submit(b, on_written, c);
+		return;
+	}
+	kddm_batch_free(b);
+	if (err == KDDM_NO_CHANGE)
+		ctl_ok(c->request, json_incref(c->result));
+	else if (err == -ENOENT)
+		ctl_fail(c->request, CTL_FAILED, LISTED,
+			 "%s: the cluster knows no data directory %s%sof this application", c->app,
+			 c->dir ?: "", c->dir ? " " : "");
+	else if (err != -EPERM)
+		ctl_fail_status(c->request, err, c->app);
+	command_free(c);
+}
+
+static void on_surveyed(void *arg, json_t *seen)
+{
+	struct command *c = arg;
+
+	c->seen = json_incref(seen);
+	if (c->netd->apps) {
+		plan_and_write(c);
+		return;
+	}
+	ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
+	command_free(c);
+}
+
+static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
+			  int (*plan)(struct command *c, struct kddm_batch *b))
+{
+	struct command *c = must(malloc(sizeof(*c)));
+	json_t *paths;
+
+	*c = (struct command){
+		.netd = n, .request = r, .args = json_incref(args), .result = json_array(), .plan = plan};
+	if (plan != plan_list) {
+		c->app = field_text(args, "app");
+		c->node = field_string(args, "node");
+		c->dir = plan == plan_forget ? field_string(args, "dir") : NULL;
+	}
+	paths = selected_paths(c);
+	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
+	if (json_array_size(paths) && (plan != plan_list || field_true(args, "sizes")) && ctl_uid(r) == 0)
+		data_survey(n, paths, true, on_surveyed, c);
+	else
+		on_surveyed(c, NULL);
+	json_decref(paths);
+}
+
+static void ctl_list(void *arg, struct ctl_request *r, json_t *args)
+{
+	command_begin(arg, r, args, plan_list);
+}
+
+static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
+{
+	command_begin(arg, r, args, plan_revert);
+}
+
+static void ctl_prune(void *arg, struct ctl_request *r, json_t *args)
+{
+	command_begin(arg, r, args, plan_prune);
+}
+
+static void ctl_forget(void *arg, struct ctl_request *r, json_t *args)
+{
+	command_begin(arg, r, args, plan_forget);
+}
+
+/* ---- data-locate ---- */
+
+static void on_located(void *arg, const char *node, json_t *error)
+{
+	if (error)
+		ctl_fail(arg, CTL_FAILED, field_string(error, "remedy"), "%s", field_text(error, "error"));
+	else
+		ctl_ok(arg, json_pack("[{ss*}]", "node", node));
+}
+
+static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	const char *app = field_text(args, "app");
+	json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), app));
+	struct app_value v;
+
+	if (apps_settled(n) && objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member) &&
+	    !objects_move(&n->sets, app, NULL, NULL))
+		data_claim(n, app, desc, on_located, r);
+	else
+		on_located(r, NULL, NULL);
+}
+
+void data_cmd_start(struct netd *n)
+{
+	ctl_register(n->ctl, "data", CTL_MEMBER, ctl_list, n);
+	ctl_register(n->ctl, "data-revert", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_revert, n);
+	ctl_register(n->ctl, "data-prune", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_prune, n);
+	ctl_register(n->ctl, "data-forget", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_forget, n);
+	ctl_register(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN, ctl_locate, n);
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Internal interfaces of the files that implement data.h. Event loop thread only. */
+#ifndef SSI_DATA_INT_H
+#define SSI_DATA_INT_H
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "data.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/sets/data_record.h"
+#include "userland/netd/sets/kddm_write.h"
+
+static inline bool data_table_is_used(struct netd *n)
+{
+	return member_all_have_level(n->member, LEVEL_0_3);
+}
+
+/* Returns directory number `i` of the description, or NULL after the last. An image's layer is omitted. */
+const char *data_dir_at(json_t *desc, size_t i);
+#define data_for_each_dir(desc, i, dir) for (size_t i = 0; ((dir) = data_dir_at(desc, i)); i++)
+
+/* data_claim.c */
+/* Returns true if an application other than `app` runs or is starting with the directory. */
+bool data_is_busy(struct netd *n, const struct data_value *v, const char *app);
+/* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
+uint64_t data_next_use(struct netd *n, const char *app);
+/* Returns true if the table knows all directories. Otherwise begins to record them. */
+bool data_adopt(struct netd *n, const char *app, json_t *desc);
+
+/* data_settle.c */
+/* Returns the error of the last attempt at this node's task for `dir`, or 0. */
+int data_settle_error(const char *dir);
+
+/* data_survey.c */
+/*
+ * `seen` is borrowed and has the form {NODE: {PATH: look}}. A node that is down or did not reply has no look.
+ * A look has:
+ *
+ *   identity       for a directory: data_place_identity()
+ *   unsettled      true if an interrupted migration has left the directory
+ *   link, link_ms  for a link to another node: that node, and the link's Unix time
+ *   bytes          only with `sizes`, and only if counting was quick enough
+ *   moved, before  {"bytes"?,"ms"} if DIR.moved or DIR.before exists
+ */
+void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen), void *arg);
+int data_survey_start(struct netd *n);
+
+static inline json_t *data_look(json_t *seen, const char *node, const char *dir)
+{
+	return json_object_get(json_object_get(seen, node), dir);
+}
+
+/* data_cmd.c */
+void data_cmd_start(struct netd *n);
+
+#endif

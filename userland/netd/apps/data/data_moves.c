@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The changes that a migration or restore makes to the table `data`. Its first log entry announces the copy on
+ * the target, so that the target knows what to roll back after a crash. The switchover makes that copy the
+ * current one. The copy is on disk by then.
+ */
+#include <stdio.h>
+
+#include "data_int.h"
+
+static const char *self(struct netd *n)
+{
+	return member_self_name(n->member);
+}
+
+const char *data_node_of(struct netd *n, const char *app, json_t *desc)
+{
+	return data_dir_at(desc, 0) ? data_table_node(&n->sets, app, data_dir_at(desc, 0)) : NULL;
+}
+
+bool data_is_here(struct netd *n, const char *app, json_t *desc)
+{
+	return !strcmp(data_node_of(n, app, desc) ?: "", self(n));
+}
+
+/* ---- blockers ---- */
+
+static bool is_record_of(const struct data_value *v, const char *app, const char *dir)
+{
+	return data_has_name(v, app) && !strcmp(v->path, dir);
+}
+
+static void add_refusal(json_t *refusals, const char *dir, json_t *reason, json_t *remedy)
+{
+	json_array_append_new(refusals, json_pack("{so si ss si so}", "reason", reason, "fd", -1, "path", dir,
+						  "pid", 0, "remedy", remedy));
+}
+
+static void check_record(struct netd *n, const struct data_value *v, const char *app, const char *dir,
+			 const char *node, json_t *refusals)
+{
+	const struct data_entry *e = data_entry(v, node);
+	const char *owner = v->names[0];
+	const bool ours = is_record_of(v, app, dir), occupies = e->state || e->incoming;
+
+	if ((ours || occupies) && data_is_busy(n, v, app))
+		add_refusal(refusals, dir,
+			    json_sprintf("%s: application %s uses this directory, or a part of it", node,
+					 owner),
+			    json_string("start one of the two with a different --data directory"));
+	else if (!ours && occupies)
+		add_refusal(
+			refusals, dir,
+			json_sprintf(
+				"%s: application %s keeps its data in this directory, or in a part of it",
+				node, owner),
+			json_sprintf("choose another node, or run `netctl data forget %s` if that data is no "
+				     "longer used",
+				     owner));
+	else if (!ours && e->old && !strcmp(v->path, dir))
+		add_refusal(refusals, dir,
+			    json_sprintf(
+				    "%s: application %s has an old copy of its own directory under this path",
+				    node, owner),
+			    json_sprintf(
+				    "choose another node, or delete that copy with `netctl data prune %s %s`",
+				    owner, node));
+}
+
+void data_check_target(struct netd *n, const char *app, json_t *desc, const char *node, json_t *refusals)
+{
+	const struct kddm_object *obj;
+	const char *dir;
+
+	data_for_each_dir(desc, i, dir)
+	{
+		kddm_for_each(n->sets.data, obj)
+		{
+			if (data_dirs_overlap(data_of(obj)->path, dir))
+				check_record(n, data_of(obj), app, dir, node, refusals);
+		}
+	}
+}
+
+/* ---- announcing a copy ---- */
+
+static bool is_pending(const struct data_value *v, const char *app, const char *node)
+{
+	return !strcmp(v->names[0], app) && data_entry(v, node)->incoming == INCOMING_PENDING;
+}
+
+/* The switchover takes every pending copy of the application, so none may remain from an earlier attempt. */
+static bool is_ready(struct netd *n, const char *app, json_t *desc, const char *node)
+{
+	json_t *refusals = json_array();
+	const struct kddm_object *obj;
+	bool ready;
+
+	if (!*field_text(desc, "data_node"))
+		data_check_target(n, app, desc, node, refusals);
+	ready = !json_array_size(refusals);
+	json_decref(refusals);
+	kddm_for_each(n->sets.data, obj)
+	{
+		ready &= !(data_has_name(data_of(obj), app) && data_entry(data_of(obj), node)->incoming);
+	}
+	return ready;
+}
+
+/* With `follows`, the application is on its way to the directory, and the write excludes a revert. */
+static int expect(struct kddm_batch *b, struct netd *n, const char *app, const char *dir, const char *node,
+		  bool follows, uint64_t used_ms)
+{
+	const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
+	struct data_value v = {0};
+	struct data_entry *e;
+
+	if (obj)
+		object_read(obj, &v, sizeof(v));
+	strcpy(v.path, dir);
+	/* A start has found the directory missing, which a restore remedies. */
+	if (!strcmp(node, self(n)) && data_entry(&v, node)->state == DATA_ARRIVED &&
+	    data_settle_error(dir) == -ENOENT)
+		data_entry_add(&v, node)->state = DATA_CURRENT;
+	if (data_task(data_entry(&v, node)) || (!follows && data_task(data_entry(&v, self(n)))))
+		return -EAGAIN;
+	e = data_entry_add(&v, node);
+	if (!e || (follows && !data_is_current(e)))
+		return -EAGAIN;
+	if (follows)
+		e->state =
+			DATA_ARRIVED; /* as at any start, because the user may have replaced the directory */
+	else
+		e->incoming = INCOMING_PENDING;
+	data_use(&v, app, used_ms);
+	return data_table_put(b, &n->sets, obj, &v);
+}
+
+static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc, const char *node)
+{
+	const uint64_t used_ms = data_next_use(n, app);
+	int err = is_ready(n, app, desc, node) ? 0 : -EAGAIN;
+	const char *dir;
+
+	data_for_each_dir(desc, i, dir)
+	{
+		err = err ?: expect(b, n, app, dir, node, *field_text(desc, "data_node"), used_ms);
+	}
+	return err;
+}
+
+int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+			  const char *node)
+{
+	if (!data_table_is_used(n))
+		return 0;
+	return data_adopt(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
+}
+
+int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+{
+	return data_table_is_used(n) ? expect_all(b, n, app, desc, self(n)) : 0;
+}
+
+/* ---- the switchover ---- */
+
+bool data_is_expected(struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.data, obj)
+	{
+		if (is_pending(data_of(obj), app, self(n)))
+			return true;
+	}
+	return false;
+}
+
+int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+	struct data_value v;
+	int err = 0;
+
+	kddm_for_each(n->sets.data, obj)
+	{
+		if (err || !is_pending(data_of(obj), app, self(n)))
+			continue;
+		object_read(obj, &v, sizeof(v));
+		data_switch(&v, self(n), realtime_ms());
+		err = data_table_put(b, &n->sets, obj, &v);
+	}
+	return err;
+}
+
+struct arrival {
+	struct netd *netd;
+	char app[APP_NAME_MAX];
+	void (*done)(void *arg, int status);
+	void *arg;
+};
+
+/* A node that was declared dead meanwhile has lost the name, and another node may have started the application. */
+static int arrival_fill(void *arg, struct kddm_batch *b)
+{
+	struct arrival *a = arg;
+	struct netd *n = a->netd;
+	struct app_value v;
+
+	if (!n->apps || !objects_app(&n->sets, a->app, &v, NULL) || v.node != member_self(n->member))
+		return -ESRCH;
+	return data_is_expected(n, a->app) ? data_switch_over(b, n, a->app) : KDDM_NO_CHANGE;
+}
+
+static void on_arrived(void *arg, int status, uint64_t index)
+{
+	struct arrival *a = arg;
+	struct netd *n = a->netd;
+
+	(void)index;
+	if (n->apps) {
+		json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), a->app));
+		const char *node = data_node_of(n, a->app, desc);
+
+		a->done(a->arg, status ?: node && strcmp(node, self(n)) != 0 ? -ESTALE : 0);
+	}
+	free(a);
+}
+
+void data_arrive(struct netd *n, const char *app, void (*done)(void *arg, int status), void *arg)
+{
+	static const struct kddm_write write = {.fill = arrival_fill, .done = on_arrived};
+	struct arrival *a = must(malloc(sizeof(*a)));
+
+	*a = (struct arrival){.netd = n, .done = done, .arg = arg};
+	snprintf(a->app, sizeof(a->app), "%s", app);
+	kddm_write_begin(n->kddm, &write, a);
+}
+
+/* No node does its task while the migration has a record, so the stale copy is still at its path. */
+int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+{
+	struct data_value v;
+	const char *dir;
+	int err = 0;
+
+	data_for_each_dir(*field_text(desc, "data_node") ? NULL : desc, i, dir)
+	{
+		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
+
+		if (err || !obj || data_entry(data_of(obj), self(n))->state != DATA_STALE)
+			continue;
+		object_read(obj, &v, sizeof(v));
+		data_take_back(&v, self(n));
+		err = data_table_put(b, &n->sets, obj, &v);
+	}
+	return err;
+}

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Does the tasks that the table `data` has for this node, and records that they are done. Also has the
+ * directories of running applications recorded that were started before the table was in use.
+ */
+#include "data_int.h"
+#include "data_task.h"
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/underway.h"
+#include "userland/netd/host/spawn.h"
+
+#define BLOCKED_MS 50
+#define RETRY_MS   1000
+
+/* A task in progress, or one that has failed and awaits its next attempt. */
+struct task {
+	struct task *next;
+	uv_work_t work;
+	struct netd *netd;
+	struct data_key key;
+	struct data_entry entry;
+	uint64_t version; /* of the record; the same entry in a later version can be a new task */
+	uint64_t identity;
+	uint64_t retry_at_ms; /* uv_now(); 0 while the task is in progress */
+	int result, err;      /* of this attempt, and of the last one that failed */
+	unsigned int asides;  /* bit N: DIR.netssi-N exists */
+	char current[NODE_NAME_MAX], dir[PATH_MAX];
+};
+
+static struct task *tasks;
+static uv_timer_t timer;
+static bool adoption_due;
+
+static void settle(uv_timer_t *t);
+
+static void settle_in(uint64_t ms)
+{
+	if (timer.data && (!uv_is_active((uv_handle_t *)&timer) || uv_timer_get_due_in(&timer) > ms))
+		uv_timer_start(&timer, settle, ms, 0);
+}
+
+/* ---- one task ---- */
+
+static struct task *task_find(const char *dir)
+{
+	struct task *t = tasks;
+
+	while (t && strcmp(t->dir, dir) != 0)
+		t = t->next;
+	return t;
+}
+
+static void task_free(struct task *t)
+{
+	struct task **p = &tasks;
+
+	while (*p != t)
+		p = &(*p)->next;
+	*p = t->next;
+	free(t);
+}
+
+/* Returns the record if it is unchanged since the task began. */
+static const struct kddm_object *task_record(const struct task *t)
+{
+	const struct kddm_object *obj = kddm_find(t->netd->sets.data, &t->key, sizeof(t->key));
+
+	return obj && obj->version == t->version ? obj : NULL;
+}
+
+int data_settle_error(const char *dir)
+{
+	const struct task *t = task_find(dir);
+
+	return t && t->retry_at_ms && task_record(t) ? t->err : 0;
+}
+
+static int done_fill(void *arg, struct kddm_batch *b)
+{
+	struct task *t = arg;
+	const struct kddm_object *obj = t->netd->apps ? task_record(t) : NULL;
+	struct data_value v;
+
+	if (!obj)
+		return KDDM_NO_CHANGE;
+	object_read(obj, &v, sizeof(v));
+	data_task_done(&v, t->entry.node, t->identity);
+	return data_table_put(b, &t->netd->sets, obj, &v);
+}
+
+static void on_recorded(void *arg, int status, uint64_t index)
+{
+	(void)index;
+	task_free(arg);
+	settle_in(status ? RETRY_MS : 0);
+}
+
+/* Deleting a copy can take minutes, for which no start should wait. */
+static void remove_asides(struct task *t)
+{
+	char aside[PATH_MAX], *argv[] = {"rm", "-rf", "--one-file-system", "--", aside, NULL};
+
+	for (int i = 0; i < DATA_ASIDES; i++)
+		if (t->asides & 1U << i && data_place_aside(t->dir, i, aside))
+			spawn(t->netd->loop, &(struct spawn){.argv = argv}, NULL);
+}
+
+static void run_task(uv_work_t *work)
+{
+	struct task *t = work->data;
+	char aside[PATH_MAX];
+
+	t->result = data_task_run(&t->entry, t->dir, t->current, &t->identity);
+	for (int i = 0; i < DATA_ASIDES; i++)
+		t->asides |= (unsigned int)data_place_aside(t->dir, i, aside) << i;
+}
+
+static void on_task_run(uv_work_t *work, int status)
+{
+	static const struct kddm_write write = {.fill = done_fill, .done = on_recorded};
+	struct task *t = work->data;
+
+	(void)status;
+	if (!t->netd->apps)
+		return;
+	remove_asides(t);
+	if (!t->result) {
+		kddm_write_begin(t->netd->kddm, &write, t);
+		return;
+	}
+	if (t->result != t->err)
+		log_warn("data directory %s: cannot put this node's copy in order: %s; netd keeps trying",
+			 t->dir, strerror(-t->result));
+	t->err = t->result;
+	t->retry_at_ms = uv_now(t->netd->loop) + RETRY_MS;
+	settle_in(RETRY_MS);
+}
+
+static void task_begin(struct netd *n, const struct kddm_object *obj, const struct data_entry *e)
+{
+	const struct data_value *v = data_of(obj);
+	struct task *t = task_find(v->path);
+
+	if (t && !t->retry_at_ms)
+		return;
+	if (t && t->version == obj->version && uv_now(n->loop) < t->retry_at_ms) {
+		settle_in(t->retry_at_ms - uv_now(n->loop));
+		return;
+	}
+	if (!t) {
+		t = must(calloc(1, sizeof(*t)));
+		t->next = tasks;
+		tasks = t;
+	}
+	*t = (struct task){.next = t->next,
+			   .work.data = t,
+			   .netd = n,
+			   .key = *(const struct data_key *)obj->key,
+			   .entry = *e,
+			   .version = obj->version,
+			   .err = t->err};
+	strcpy(t->dir, v->path);
+	strcpy(t->current, (data_current(v) ?: e)->node);
+	uv_queue_work(n->loop, &t->work, run_task, on_task_run);
+}
+
+/* ---- all tasks ---- */
+
+/* A switchover may still be submitted or reversed. After its source has failed, only the copy shows that. */
+static bool is_undecided(struct netd *n, const struct data_value *v)
+{
+	const char *app = v->names[0];
+
+	return objects_move(&n->sets, app, NULL, NULL) ||
+	       (data_entry(v, member_self_name(n->member))->incoming == INCOMING_PENDING &&
+		(underway_is(n, app, UNDERWAY_RESTART) ||
+		 supervisor_state(supervisors_find(apps_supervisors(n->apps), app)) == SUPERVISOR_RESTORED));
+}
+
+/* A job's directories are recorded only when they migrate. */
+static void adopt_running(struct netd *n, const char *app)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	enum supervisor_state state = supervisor_state(k);
+	struct app_value v;
+
+	if (!data_dir_at(supervisor_hello(k), 0) || !objects_app(&n->sets, app, &v, NULL) || v.rules.job ||
+	    state == SUPERVISOR_STARTING || state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
+		return;
+	if (v.node != member_self(n->member) || underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
+	    !data_adopt(n, app, supervisor_hello(k)))
+		adoption_due = true;
+}
+
+static void settle(uv_timer_t *t)
+{
+	struct netd *n = t->data;
+	const struct kddm_object *obj;
+
+	if (!apps_settled(n))
+		return; /* see data_reconcile() */
+	kddm_for_each(n->sets.data, obj)
+	{
+		const struct data_entry *e = data_entry(data_of(obj), member_self_name(n->member));
+
+		if (data_task(e) && is_undecided(n, data_of(obj)))
+			settle_in(BLOCKED_MS);
+		else if (data_task(e))
+			task_begin(n, obj, e);
+	}
+	if (adoption_due && data_table_is_used(n)) {
+		adoption_due = false;
+		supervisors_each(apps_supervisors(n->apps), n, adopt_running);
+	}
+	if (adoption_due)
+		settle_in(RETRY_MS);
+}
+
+static void on_reset(void *arg)
+{
+	(void)arg;
+	settle_in(0);
+}
+
+static void on_insert(void *arg, const struct kddm_object *obj)
+{
+	(void)obj;
+	on_reset(arg);
+}
+
+static void on_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	(void)old;
+	on_insert(arg, obj);
+}
+
+void data_reconcile(void)
+{
+	adoption_due = true;
+	settle_in(BLOCKED_MS);
+}
+
+int data_start(struct netd *n)
+{
+	static const struct kddm_linker linker = {
+		.insert = on_insert, .update = on_update, .reset = on_reset};
+
+	uv_timer_init(n->loop, &timer);
+	uv_unref((uv_handle_t *)&timer);
+	timer.data = n;
+	data_cmd_start(n);
+	return data_survey_start(n) ?: kddm_link(n->sets.data, &linker, n);
+}
+
+void data_stop(void)
+{
+	if (timer.data)
+		uv_timer_stop(&timer);
+	timer.data = NULL;
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Asks all nodes what they have at the paths of data directories; see data_int.h. */
+#include <fts.h>
+#include <sys/stat.h>
+
+#include "data_int.h"
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/peers/peer.h"
+
+#define SURVEY_MS 10000
+#define COUNT_MS  3000 /* for all directories of a request */
+
+struct survey {
+	uv_work_t work;
+	struct netd *netd;
+	struct peer_call *call;
+	json_t *paths, *looks;
+	uint64_t count_until_ms; /* monotonic; 0 if no sizes are wanted */
+};
+
+/* Returns the disk usage, or NULL if the time is up. */
+static json_t *count_bytes(const struct survey *s, const char *dir)
+{
+	FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	bool in_time = tree;
+	json_int_t bytes = 0;
+	const FTSENT *e;
+
+	while (in_time && (in_time = (uint64_t)monotonic_ms() < s->count_until_ms) && (e = fts_read(tree))) {
+		if (e->fts_info == FTS_D)
+			bytes += e->fts_statp->st_blocks * 512;
+		else if (e->fts_info == FTS_F)
+			bytes += e->fts_statp->st_blocks * 512 / (json_int_t)(e->fts_statp->st_nlink ?: 1);
+	}
+	if (tree)
+		fts_close(tree);
+	return in_time ? json_integer(bytes) : NULL;
+}
+
+static json_int_t ms_of(struct timespec t)
+{
+	return t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+static json_t *look_beside(const struct survey *s, const char *dir, const char *suffix)
+{
+	char path[PATH_MAX + 8];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s%s", dir, suffix);
+	if (lstat(path, &st) < 0 || !S_ISDIR(st.st_mode))
+		return NULL;
+	return json_pack("{so* sI}", "bytes", count_bytes(s, path), "ms", ms_of(st.st_ctim));
+}
+
+static json_t *look_at(const struct survey *s, const char *dir)
+{
+	const uint64_t identity = data_place_identity(dir);
+	json_t *look = json_object();
+	char node[DATA_LINK_MAX];
+	struct stat st;
+
+	if (identity)
+		json_object_update_new(look,
+				       json_pack("{sI sb so*}", "identity", (json_int_t)identity, "unsettled",
+						 data_place_unsettled(dir), "bytes", count_bytes(s, dir)));
+	else if (data_dirs_link(dir, node) && lstat(dir, &st) == 0)
+		json_object_update_new(look,
+				       json_pack("{ss sI}", "link", node, "link_ms", ms_of(st.st_mtim)));
+	json_object_set_new(look, "moved", look_beside(s, dir, DATA_MOVED));
+	json_object_set_new(look, "before", look_beside(s, dir, DATA_BEFORE));
+	return look;
+}
+
+static void look_at_all(uv_work_t *work)
+{
+	struct survey *s = work->data;
+
+	for (size_t i = 0; i < json_array_size(s->paths); i++) {
+		const char *dir = json_string_value(json_array_get(s->paths, i));
+
+		if (dir && *dir == '/' && !json_object_get(s->looks, dir))
+			json_object_set_new(s->looks, dir, look_at(s, dir));
+	}
+}
+
+static void on_looked(uv_work_t *work, int status)
+{
+	struct survey *s = work->data;
+
+	(void)status;
+	if (s->netd->apps)
+		peer_call_answer(s->call, json_incref(s->looks));
+	json_decref(s->looks);
+	json_decref(s->paths);
+	free(s);
+}
+
+static void peer_survey(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct survey *s = must(malloc(sizeof(*s)));
+	struct netd *n = arg;
+
+	(void)from;
+	*s = (struct survey){.work.data = s,
+			     .netd = n,
+			     .call = call,
+			     .paths = json_deep_copy(json_object_get(request, "paths")),
+			     .looks = json_object(),
+			     .count_until_ms = field_true(request, "sizes") ? monotonic_ms() + COUNT_MS : 0};
+	uv_queue_work(n->loop, &s->work, look_at_all, on_looked);
+}
+
+void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen), void *arg)
+{
+	json_t *request = json_pack("{sO sb}", "paths", paths, "sizes", sizes);
+
+	datapath_ask(n->datapath, 0, "data-survey", request, SURVEY_MS, done, arg);
+	json_decref(request);
+}
+
+int data_survey_start(struct netd *n)
+{
+	return peer_handle(n->peers, "data-survey", peer_survey, n);
+}

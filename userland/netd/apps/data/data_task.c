@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "data_task.h"
+
+#include <errno.h>
+
+#include "userland/lib/appfiles/data_place.h"
+
+/* The disk may not be mounted yet, so a missing directory leaves the task undone. */
+static int commit(char *const *dirs, uint64_t *identity)
+{
+	*identity = data_place_identity(*dirs);
+	if (!*identity)
+		return -ENOENT;
+	data_place_settle(dirs);
+	return data_place_commit(dirs);
+}
+
+/*
+ * If a directory remains at the path, it is not the superseded copy, and DIR.moved is not either. If the path is
+ * empty, the copy may still appear there when its disk is mounted.
+ */
+static int retire(const struct data_entry *e, const char *dir, const char *current, uint64_t *identity)
+{
+	int err = data_place_leave(dir, e->identity, current);
+
+	*identity = data_place_identity(dir) ? 0 : e->identity ?: 1;
+	return err;
+}
+
+static bool is_unmoved(const struct data_entry *e, const char *dir)
+{
+	return e->identity && e->identity == data_place_identity(dir);
+}
+
+int data_task_run(const struct data_entry *e, const char *dir, const char *current, uint64_t *identity)
+{
+	char *const dirs[] = {(char *)dir, NULL};
+
+	*identity = 0;
+	switch (data_task(e)) {
+	case DATA_NO_TASK:
+	case DATA_REJECT:
+		break;
+	case DATA_ROLL_BACK:
+		return data_place_roll_back(dirs);
+	case DATA_COMMIT:
+		return commit(dirs, identity);
+	case DATA_VERIFY:
+		*identity = data_place_unsettled(dir) ? 0 : data_place_identity(dir);
+		break;
+	case DATA_RETURN:
+		return (is_unmoved(e, dir) ? 0 : data_place_return(dir)) ?: commit(dirs, identity);
+	case DATA_RETIRE:
+		return retire(e, dir, current, identity);
+	case DATA_PRUNE:
+		return (is_unmoved(e, dir) ? data_place_leave(dir, e->identity, current) : 0)
+			       ?: data_place_prune(dir);
+	}
+	return 0;
+}

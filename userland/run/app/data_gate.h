@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Keeps ssi-init from running the program before the application is on the node with its --data directories
+ * (start_at_data.c). This node may have other directories with the same paths, so ssi-init waits for a
+ * directory that only the supervisor on the right node creates.
+ */
+#ifndef SSI_RUN_DATA_GATE_H
+#define SSI_RUN_DATA_GATE_H
+
+#include <stdbool.h>
+
+/*
+ * Call before the start. Closes the gate if netd has located the directories on another node; a node of
+ * release 0.2 would not open it. Returns 0, or -ECANCELED after printing why the directories are unusable.
+ */
+int data_gate_prepare(void);
+bool data_gate_is_closed(void);
+/*
+ * Pass the gate and run.opts.data_node to the first process. Its parent was forked before netd named the node.
+ */
+#define DATA_GATE_TEXT 72
+void data_gate_export(char text[DATA_GATE_TEXT]);
+void data_gate_import(const char *text);
+/* Returns what ssi-init has to wait for: the gate if it is closed, and otherwise the directories. */
+char *const *data_gate_awaited(void);
+/* Call when the application and its directories are both on this node. */
+void data_gate_open(void);
+void data_gate_remove(void);
+
+#endif

@@ -147,17 +147,37 @@ step "the next checkpoint removes the leftovers of the crash"
 save
 assert_eq "$(versions)" "6 7 8 9 10"
 
+# restore_without_quorum DIR: begin a restore, and take the quorum away while CRIU runs.
+restore_without_quorum()
+{
+	on n1 sh -c 'rm -f /run/at-gate; : >/run/shut'
+	on n1 netctl restart "$1" >"$TMP/half" 2>&1 &
+	half=$!
+	wait_for "CRIU" 20 on n1 test -e /run/at-gate
+	cluster netd n2 kill
+	cluster netd n3 kill
+	open_gate
+}
+restore_quorum()
+{
+	! on n1 netctl set notice_ms 100 2>/dev/null || fail "there is a quorum"
+	cluster netd n2 start
+	cluster netd n3 start
+}
+
+step "a restore of data directories finishes once the quorum returns"
+finish
+on n1 ssi-run --detach --name plain sleep 1000
+on n1 netctl checkpoint plain /var/tmp/plain
+wait_for "the process exits" 5 gone
+restore_without_quorum $D
+restore_quorum
+wait $half || fail "$(cat "$TMP/half")"
+wait_get n1 apps '.[0].state' running 20
+
 step "an application restored without a quorum is reported as running once the quorum returns"
 finish
-on n1 sh -c 'rm -f /run/at-gate; : >/run/shut'
-on n1 netctl restart $D >"$TMP/half" 2>&1 &
-half=$!
-wait_for "CRIU" 20 on n1 test -e /run/at-gate
-cluster netd n2 kill
-cluster netd n3 kill
-open_gate
+restore_without_quorum /var/tmp/plain
 wait $half || fail "$(cat "$TMP/half")"
-! on n1 netctl set notice_ms 100 2>/dev/null || fail "there is a quorum"
-cluster netd n2 start
-cluster netd n3 start
+restore_quorum
 wait_get n1 apps '.[0].state' running 20

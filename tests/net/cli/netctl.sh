@@ -91,7 +91,8 @@ assert_eq "$(on n3 netctl logs talker --lines 1)" three
 on n1 netctl signal talker KILL
 gone() { same_value n1 apps length 0; }
 wait_for "the application exits" 5 gone
-assert_eq "$(on n2 netctl logs talker --lines 1 2>"$TMP/err")" three
+assert_eq "$(on n2 netctl logs talker --lines 2 2>"$TMP/err" | xargs)" \
+	"three ssi-run: talker was killed by signal 9 (Killed)"
 assert_eq "$(cat "$TMP/err")" "netctl: talker has exited on n1"
 
 step "members of the netssi group have read-only access"

@@ -28,7 +28,7 @@ step "failed starts"
 fails 127 "cannot run 'no-such'" on n1 ssi-run --node n2 no-such
 on n1 mkdir /only-here
 fails 125 'n2: cannot change to the directory /only-here' on n1 env -C /only-here ssi-run --node n2 true
-fails 125 'n2: --data /only-here' on n1 ssi-run --node n2 --data /only-here true
+fails 125 'n2: .*--data /only-here' on n1 ssi-run --node n2 --data /only-here true
 fails 125 'requires --detach' on n1 ssi-run --node n2 --standby true
 fails 125 'name the node' on n1 ssi-run --node auto --data /only-here true
 fails 3 'exited immediately' on n1 ssi-run --node n2 --detach --name short sh -c 'exit 3'

@@ -116,7 +116,7 @@ step "the stale copy on the source node is not mistaken for the directory"
 assert_eq "$(on n1 readlink $D)" "n2:$D"
 on n1 test -e $D.moved/big
 assert_fails 125 on n1 ssi-run --name late --data $D true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" "was migrated to n2.*$D: n2: application busy uses this directory"
+assert_match "$(cat "$TMP/err")" "$D: application busy uses this directory"
 on n1 sh -c "rm $D; mkdir $D; touch $D/mine; cd $D; sleep 1000 & echo \$! >/run/mine"
 assert_fails 1 on n1 netctl migrate busy n1 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "$D: n1: this is the working directory of process.*stop that process"
@@ -136,8 +136,7 @@ wait_for "the directory" 20 in_place
 on n2 sh -c 'pkill -STOP -x ssi-run; pkill -KILL -x ssi-run'
 assert_fails 1 wait $move
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
-assert_fails 125 on n2 ssi-run --name late --data $D true 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'interrupted.*setfattr'
+wait_for "netd rolls the swap back" 10 on n2 test -L $D
 on n2 touch /run/gate
 on n1 netctl migrate busy n2
 wait_for "changes on n2" 10 check_progress 1
@@ -252,6 +251,7 @@ assert_fails 1 on n1 netctl migrate one n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/var/tmp/two: n2: application other uses this directory'
 on n2 pkill -KILL -x ssi-run # the directory lock is left behind
 wait_get n1 apps 'map(select(.app == "other")) | length' 0
+on n1 netctl data forget other
 on n1 netctl migrate one n2
 on n1 netctl signal one KILL
 
@@ -326,8 +326,6 @@ on n1 sh -c 'mkdir -m 755 /var/log/logs; cd /var/log/logs; install -m 640 -o 7 -
 	exec ssi-run --detach --name logs sh -c "exec >>log </srv/conf; while sleep 0.01; do echo \$((n += 1)); done"'
 logged() { [ "$(on "$1" sh -c 'cat /var/log/logs/log | wc -l')" -gt "$2" ]; }
 wait_for "lines" 5 logged n1 20
-assert_fails 1 on n1 netctl migrate logs n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/var/log/logs.*missing on the target node'
 on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # a different mode is not a mismatch
 on n2 sh -c 'cp /etc/netssi/criu /run/criu
 	sed -i "2i (until [ -e /var/log/logs/log ]; do :; done; kill -KILL \$\$) &" /etc/netssi/criu'

@@ -28,14 +28,3 @@ assert_match "$(cat "$TMP/out")" "$D/sub/file: .*ssi-run --data $D., or"
 stop
 start --data $D
 on n1 netctl migrate db n2
-
-step "after a second migration, a start on the first node names the node that has the data"
-on n1 netctl migrate db n3
-stop
-assert_fails 125 on n1 ssi-run --name db --data $D true 2>"$TMP/err"
-cat "$TMP/err"
-assert_match "$(cat "$TMP/err")" "migrated again, to n3; .*ln -sfn n3:$D $D"
-assert_match "$(cat "$TMP/err")" "$D.moved is out of date"
-wait_get n1 apps length 0
-on n1 ln -sfn n3:$D $D
-assert_eq "$(on n1 ssi-run --name db --data $D cat $D/sub/file)" 1

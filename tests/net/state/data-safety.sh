@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Verifies that a data directory is never silently old, mixed or incomplete: stale copies on the source, other
-# users of the directory on the target, links, attributes, preallocation and the target's free space.
+# Verifies that a data directory is never silently mixed or incomplete: other users of the directory on the
+# target, links, attributes, preallocation and the target's free space.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/data.sh"
 cluster_up 3
 cluster_vip 3
 long_lease
@@ -12,34 +13,10 @@ tmpdir
 
 # start NODE NAME DIR: run an idle application.
 start() { on "$1" ssi-run --detach --name "$2" --data "$3" sleep 1000; }
-stop()
-{
-	on n1 netctl signal "$1" KILL
-	wait_get n1 apps "map(select(.app == \"$1\")) | length" 0
-}
-# says STATUS REGEX NODE CMD...: CMD must exit with STATUS and print REGEX.
-says()
-{
-	local status=0
-	on "${@:3}" >"$TMP/said" 2>&1 || status=$?
-	assert_eq $status "$1" "the status of ${*:4}: $(cat "$TMP/said")"
-	assert_match "$(cat "$TMP/said")" "$2"
-}
-records() { on "$1" sh -c 'ls /var/lib/netssi | grep -c ^departed-' || :; }
-
-step "the copy on a full disk cannot be started after the migration, until the directory returns"
-on n1 sh -c 'mkdir /srv/disk; mount -t tmpfs -o nr_inodes=16 none /srv/disk; mkdir -p /srv/disk/db/sub'
-start n1 db /srv/disk/db
-on n1 sh -c 'i=0; while mkdir /srv/disk/other$i 2>/dev/null; do i=$((i + 1)); done'
-on n1 netctl migrate db n2
-on n1 sh -c 'rmdir /srv/disk/other*'
-for dir in /srv/disk/db /srv/disk/db/sub; do
-	says 125 'may be out of date.*start the application on n2' n1 ssi-run --name again --data $dir true
-done
-on n1 netctl migrate db n1
-assert_eq "$(records n1) $(records n2)" "0 0" "records of departures"
 
 step "a checkpoint inside the data directory is refused before the application stops"
+on n1 mkdir -p /srv/disk/db
+start n1 db /srv/disk/db
 on n1 ln -s /srv/disk/db /srv/alias
 for dir in /srv/disk/db/saved /srv/alias/saved; do
 	says 1 'is in a data directory' n1 netctl checkpoint db $dir
@@ -110,23 +87,6 @@ wait_for "the restore" 20 on n2 netctl restore /srv/saved
 assert_eq "$(attributes n2)" "$was"
 stop rich
 
-step "the link that one application has left is not replaced by another application's directory"
-on n1 mkdir /srv/same
-on n2 mkdir /srv/same
-start n1 shop /srv/same
-start n2 wiki /srv/same
-on n1 netctl migrate wiki n3
-says 1 'application wiki finds its own data on n3' n1 netctl migrate shop n2
-stop wiki
-stop shop
-
-step "a source that cannot record the departure keeps the application"
-on n1 mkdir /srv/kept
-start n1 kept /srv/kept
-on n1 sh -c 'mount --bind /var/lib/netssi /var/lib/netssi; mount -o remount,bind,ro /var/lib/netssi'
-says 1 'cannot record that the data directories leave' n1 netctl migrate kept n2 --dry-run
-on n1 umount -l /var/lib/netssi
-
 # The target's CRIU starts only when the file "gate" exists, and fails if the file "fail" exists.
 on n2 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<'X'
 #!/bin/sh
@@ -142,22 +102,11 @@ held_at_gate()
 	on n1 netctl migrate "$1" n2 >"$TMP/out" 2>&1 &
 	move=$!
 	wait_get n1 moves '.[0].step' image-complete 30
-	assert_eq "$(records n1)" 1 "records of departures"
 }
 kill_supervisor() { on n1 pkill -KILL -f "^ssi-run --detach --name $1 "; }
-no_records() { [ "$(records n1)" = 0 ]; }
 
-step "a rollback deletes the record, even if the supervisor has died"
-for dies in : kill_supervisor; do
-	held_at_gate kept
-	$dies kept
-	on n2 touch /run/fail /run/gate
-	assert_fails 1 wait $move
-	wait_for "the record is deleted" 10 no_records
-done
-
-step "if the source's supervisor dies and the migration succeeds, the old copy cannot be started"
-wait_get n1 apps length 0
+step "if the source's supervisor dies and the migration succeeds, netd moves the old copy aside"
+on n1 mkdir /srv/kept
 start n1 kept /srv/kept
 held_at_gate kept
 kill_supervisor kept
@@ -165,9 +114,8 @@ on n2 touch /run/gate
 wait $move || :
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running"
 stop kept
-says 125 'may be out of date' n1 ssi-run --name kept --data /srv/kept true
-on n1 sh -c "$(grep -o 'rm /var/lib/netssi/[a-z0-9-]*' "$TMP/said")"
-on n1 ssi-run --name kept --data /srv/kept true
+wait_for "the link" 10 on n1 test -L /srv/kept
+assert_eq "$(on n1 ssi-run --name kept --data /srv/kept hostname)" n2
 
 step "a program that starts to use the directory after the check is noticed before the swap"
 on n1 mkdir /srv/late

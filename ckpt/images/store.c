@@ -248,7 +248,8 @@ static int oldest_format(json_t *manifest)
 {
 	json_t *desc = json_object_get(manifest, "desc"), *image = json_object_get(desc, "image");
 
-	if (json_object_get(desc, "hostname") || json_object_get(image, "layout"))
+	if (json_object_get(desc, "hostname") || json_object_get(desc, "settings") ||
+	    json_object_get(image, "layout"))
 		return 5;
 	if (image)
 		return 4;

@@ -63,3 +63,4 @@ $(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland
 	userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)
+$(call fuzzer,unit_text,userland/run/unit/syntax.c userland/run/app/settings.c userland/lib/util/units.c,-ljansson)

@@ -115,6 +115,19 @@ void submit_signal(struct supervisor_request rq, int sig)
 	supervisor_ok(rq, json_object());
 }
 
+int node_setup(void)
+{
+	return asked % 7 ? 0 : -EROFS;
+}
+bool lifecycle_refuses(struct supervisor_request rq, const char *op)
+{
+	return false;
+}
+void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
+{
+	stub_request(rq, args, fd);
+}
+
 void enter_before(const char *op, json_t *args)
 {
 }

@@ -16,6 +16,7 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
@@ -221,8 +222,9 @@ int claim_begin(void)
 
 static void on_grace_timeout(struct timer *t)
 {
-	(void)t;
-	if (run.state != RUN_EXITED)
+	if (lifecycle_is_starting() || run.refused)
+		loop_timer(t, START_GRACE_MS);
+	else if (run.state != RUN_EXITED)
 		run_report();
 }
 

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
 #include "userland/run/app/restart.h"
@@ -33,16 +34,21 @@
 #include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/control.h"
+#include "userland/run/base/history.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/worker.h"
+#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/limits.h"
+#include "userland/run/attach.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 #include "userland/run/requests.h"
 #include "userland/run/service.h"
+#include "userland/run/unit/unit.h"
 #include "userland/run/app/app_image.h"
 
 #define DESC_MAX	 (256 << 10)
@@ -198,6 +204,7 @@ static void relay_lost(bool spoke)
 static void on_stream_retry(struct timer *t)
 {
 	(void)t;
+	attach_again();
 	if (relay_user_lost() || relay_app_lost())
 		relay_lost(true);
 }
@@ -243,6 +250,7 @@ static void prepare(void *arg)
 {
 	(void)arg;
 	relay_prepare();
+	limits_update();
 	update_stdio_timers();
 	stop_self();
 }
@@ -333,7 +341,7 @@ static void leave_session(void)
 {
 	const struct run_opts *o = &run.opts;
 
-	if (((o->detach || o->remote) && !o->again && cgroup_leave(o->name) < 0) ||
+	if (((o->detach || o->remote) && !o->again && cgroup_leave(o->name, lifecycle_stop_ms()) < 0) ||
 	    (o->detach && logfile_open(o->name, !o->standby && !o->again) < 0))
 		log_warn("%s: cannot leave the current session or open the log file; the application may be "
 			 "terminated with the session or lose its output",
@@ -368,14 +376,18 @@ static int supervise(void)
 	if (app_image_begin() < 0 || (o->share && !o->again && !o->service && claim_share_name()))
 		return RUN_EXIT;
 	run.since_ms = realtime_ms();
+	if (o->service)
+		history_open(o->name);
 	if (o->detach && !o->again && !o->remote)
 		daemonise();
 	catch_signals();
+	loop_prepare(prepare, NULL);
+	if (attach_begin(&relay_events))
+		return run_loop();
 	code = supervisor_listen(&request_handlers);
 	if (code < 0) /* a plain start keeps the status of earlier releases */
 		return code == -EADDRINUSE && submit_is_used() ? RUN_TAKEN : RUN_EXIT;
 	leave_session();
-	loop_prepare(prepare, NULL);
 	code = begin_start();
 	if (!code)
 		return run_loop();
@@ -397,6 +409,8 @@ static int run_command(void)
 			run.opts.name);
 		return RUN_EXIT;
 	}
+	if (!run.opts.again && !run.opts.detach)
+		limits_inherit();
 	if (take_start_record() < 0 || (*run.opts.node && !run.opts.job && submit_choose() < 0))
 		return RUN_EXIT;
 	if (*run.opts.node && !run.opts.job && run.opts.detach)
@@ -441,12 +455,14 @@ static int run_supervisor(void)
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
 	run.since_ms = field_int(desc, "since") ?: realtime_ms();
+	if (run.opts.service)
+		history_open(run.opts.name);
 	run.user_away = !run.opts.detach;
 	run.state = RUN_WAITING;
 	run_to_null(0, 1);
 	daemonise();
 	catch_signals();
-	if (cgroup_leave(run.opts.name) < 0 || supervisor_listen(&request_handlers) < 0)
+	if (cgroup_leave(run.opts.name, lifecycle_stop_ms()) < 0 || supervisor_listen(&request_handlers) < 0)
 		return RUN_EXIT;
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_AWAY, &relay_events);
 	loop_prepare(prepare, NULL);
@@ -484,6 +500,10 @@ int main(int argc, char **argv)
 	close(null);
 	if (argc == 3 && strcmp(argv[1], FASTPATH_PROBE_OPTION) == 0)
 		return test_fast_path(argv[2]);
+	if (argc == 3 && strcmp(argv[1], UNIT_DESCRIBE_OPTION) == 0)
+		return unit_describe_main(argv[2]);
+	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)
+		return unit_block_main(argv + 2);
 	if (argc >= 2 && strcmp(argv[1], "--remote") == 0) { /* netd may add --no-enter */
 		code = run_remote(argc == 2);
 		restart_if_requested();

@@ -14,6 +14,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/requests.h"
@@ -125,7 +126,7 @@ int remote_attach(void)
 {
 	int err = notify_open(true);
 
-	if (!field_true(request, "notify"))
+	if (!field_true(request, "notify") && !lifecycle_needs_notify())
 		unsetenv("NOTIFY_SOCKET");
 	if (field_true(request, "no_input"))
 		relay_set_no_input();

@@ -10,11 +10,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/home.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/node_setup.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/claim.h"
@@ -84,7 +87,7 @@ static json_t *run_hello(const char *name)
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si sb sb sb sO* sO* ss*}}",
+			 "sb sb sb si sb sb sb sO* sO* sO* sO* ss*}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -95,8 +98,9 @@ static json_t *run_hello(const char *name)
 			 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1,
 			 "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
 			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "unix_peers", 1, "rules",
-			 run.opts.rules, "image", run.opts.image, "hostname",
-			 *run.opts.hostname ? run.opts.hostname : NULL);
+			 run.opts.rules, "image", run.opts.image, "settings",
+			 json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
+			 run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */
@@ -105,7 +109,9 @@ static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 {
 	(void)args;
 	(void)fd;
-	if (app_prepare() < 0)
+	if (node_setup() < 0) /* not earlier, because the name might have been taken */
+		supervisor_error(rq, "see the supervisor's messages", "cannot prepare this node");
+	else if (app_prepare() < 0)
 		supervisor_error(rq, "see the supervisor's messages",
 				 "cannot create the application's namespaces");
 	else
@@ -207,8 +213,6 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 {
-	static bool stopping;
-
 	(void)args;
 	(void)fd;
 	if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held()) {
@@ -217,9 +221,7 @@ static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 	}
 	freeze_over();
 	health_end_wanted();
-	if (!stopping)
-		app_terminate();
-	stopping = true;
+	app_terminate();
 	supervisor_ok(rq, NULL);
 }
 
@@ -326,6 +328,7 @@ static const struct {
 	{"undrain", op_undrain},
 	{"stop", op_stop},
 	{"signal", op_signal},
+	{"reload", lifecycle_reload},
 	{"logs", op_logs},
 	{"enter", enter_request},
 	{"lost", op_lost},
@@ -356,6 +359,10 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 {
 	const char *op = field_string(line, "op");
 
+	if (op && lifecycle_refuses(rq, op)) {
+		close_fd(&fd);
+		return;
+	}
 	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
 		if (strcmp(op, ops[i].op) == 0) {
 			health_request(op);

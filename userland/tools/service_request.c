@@ -198,8 +198,8 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *old)
 		json_object_set(args, "share", json_object_get(description, "share"));
 	}
 	if (r == EXIT_OK && unit)
-		r = service_unit_take(c, name, definition,
-				      field_text(json_object_get(args, "rules"), "nodes"));
+		r = service_unit_take(c, definition, field_text(json_object_get(args, "rules"), "nodes"),
+				      !old);
 	json_decref(description);
 	return r;
 }

@@ -7,7 +7,10 @@
 
 /* Sets the field "unit" of the definition (lib/proto/service.h). */
 int service_unit_read(struct netctl *c, const char *unit, json_t *definition);
-/* Checks the nodes that may run the service. `nodes` is the value of --nodes, or "". */
-int service_unit_take(struct netctl *c, const char *service, json_t *definition, const char *nodes);
+/*
+ * Checks the nodes that may run the service, and creates the state directories of a new one. `nodes` is the value
+ * of --nodes, or "".
+ */
+int service_unit_take(struct netctl *c, json_t *definition, const char *nodes, bool is_new);
 
 #endif

@@ -24,6 +24,9 @@
  *   origin     node on which ssi-run started the application
  *   home       home node
  *   hostname   only with --hostname: the application's host name
+ *   settings   only if there are any: the options of run/app/settings.h
+ *   unit_limits  in the same format, the limits of the unit that ran ssi-run. A node that cannot enforce
+ *              these still takes the application.
  *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
  *              "local-tcp-spin", "calls-all", "by-client", "follows" and "service"
  *   weight     value of --weight, or of the last `weight` request
@@ -112,6 +115,9 @@
  * signal  sig
  *     Sends a signal to the application. If that ends a job before it has started, the reply has
  *     "cancelled".
+ *
+ * reload  (running)
+ *     Runs the commands of --reload and sends the reload signal. Replies when they have finished.
  *
  * pause  (running)
  *     Freezes the application and keeps its connections open. New state: paused.

@@ -173,3 +173,16 @@ int safe_path_above_of(const char *path, const char **last, uid_t user)
 	close(fd);
 	return -ELOOP;
 }
+
+int safe_path_make_owned(const char *path, mode_t mode, uid_t uid, gid_t gid)
+{
+	const char *name;
+	_close_ int above = safe_path_above(path, &name, true), dir = -1;
+
+	if (above < 0)
+		return above;
+	if (mkdirat(above, name, 0700) < 0)
+		return errno == EEXIST ? 0 : -errno;
+	dir = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	return dir < 0 || fchown(dir, uid, gid) < 0 || fchmod(dir, mode) < 0 ? -errno : 0;
+}

@@ -31,5 +31,7 @@ int safe_path_above(const char *path, const char **last, bool make);
  * so root does nothing there that the user could not do.
  */
 int safe_path_above_of(const char *path, const char **last, uid_t user);
+/* Creates a directory and its parents. An existing one keeps its owner and mode. Returns 0 or -errno. */
+int safe_path_make_owned(const char *path, mode_t mode, uid_t uid, gid_t gid);
 
 #endif

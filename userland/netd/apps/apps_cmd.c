@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "app_health.h"
+#include "app_history.h"
 #include "app_log.h"
 #include "app_weight.h"
 #include "ask.h"
@@ -209,6 +210,14 @@ static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 		peer_call_answer(call, json_incref(ok ? ok : error));
 }
 
+static json_t *hello_with_node(struct netd *n, struct supervisor *k)
+{
+	json_t *hello = json_copy(supervisor_hello(k));
+
+	json_object_set_new(hello, "node", json_string(member_self_name(n->member)));
+	return hello;
+}
+
 static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
@@ -217,6 +226,10 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 	const char *op = field_string(request, "op");
 
 	(void)from;
+	if (k && op && !strcmp(op, "hello")) {
+		peer_call_answer(call, hello_with_node(n, k));
+		return;
+	}
 	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs"))) {
 		peer_call_answer(call, answer_error(NULL, "the application is not running on this node"));
 		return;
@@ -248,6 +261,18 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 		ctl_app_op(arg, r, args, "signal");
 }
 
+/* Describes an application whose foreground supervisor was on this node, for a new one (run/attach.h). */
+static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct app_value v;
+
+	if (apps_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
+	    !v.rules.job && v.state != APP_STARTING)
+		ctl_app_op(arg, r, args, "hello");
+	else
+		ctl_ok(r, NULL);
+}
+
 static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -259,7 +284,9 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl logs APP [--lines 0..100000]", "logs: bad arguments");
 		return;
 	}
-	if (objects_app(&n->sets, app, NULL, NULL))
+	if (app_history_exists(n, app))
+		app_history_answer(n, r, app, lines, json_object_get(args, "after"));
+	else if (objects_app(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
 	else if (job_entry(n, app))
 		apps_fail_unknown(n, r, app);
@@ -272,6 +299,7 @@ int apps_cmd_start(struct netd *n)
 	ctl_register(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
 	ctl_register(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
 	ctl_register(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
+	ctl_register(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
 	app_weight_start(n);
-	return peer_handle(n->peers, "app-op", peer_app_op, n) ?: peer_handle(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: outdated_start(n);
+	return peer_handle(n->peers, "app-op", peer_app_op, n) ?: peer_handle(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: app_history_start(n) ?: outdated_start(n);
 }

@@ -63,8 +63,9 @@ static bool dump(void *arg)
  */
 static json_t *build_description(struct supervisor *k)
 {
-	static const char *const fields[] = {"name",  "cmd",	"cwd",	 "uid",	  "gid",     "data",
-					     "since", "health", "rules", "image", "hostname"};
+	static const char *const fields[] = {"name",	 "cmd",	     "cwd",	   "uid",   "gid",
+					     "data",	 "since",    "health",	   "rules", "image",
+					     "hostname", "settings", "unit_limits"};
 	json_t *hello = supervisor_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
 	size_t i;
 

@@ -82,11 +82,11 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb}", "refusals", refusals, "notes",
+			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb}", "refusals", refusals, "notes",
 				   notes, "conns", move_conns_reads(check->netd), "groups", check->groups,
 				   "streams", check->streams, "program", program, "online", online, "speed",
 				   move_estimate_speed(check->netd), "images", true, "image_layout",
-				   IMAGE_LAYOUT_RUNTIME, "hostnames", true));
+				   IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true));
 	free(check);
 }
 

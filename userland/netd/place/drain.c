@@ -384,6 +384,12 @@ static void drain_next(struct drain *d)
 		drain_free(d);
 		return;
 	}
+	/* The last nodes of a cluster that is shut down would wait for a quorum that does not return. */
+	if (d->until_boot && member_status(d->netd->member) != MEMBER_LIVE) {
+		ctl_fail(d->request, CTL_NO_QUORUM, "see `netctl status`", "this node has lost its lease");
+		drain_free(d);
+		return;
+	}
 	found = drain_find(d, &v);
 	if (d->closed || !member_drained(d->netd->member, d->node) ||
 	    (!found && !drain_take_postponed(d) && !drain_awaits(d))) {

@@ -13,12 +13,19 @@
 
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/data_gate.h"
+#include "userland/lib/util/safe_path.h"
 #include "userland/run/app/health.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/exit_cause.h"
+#include "userland/run/app/hooks.h"
+#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/app/local_tcp.h"
+#include "userland/run/app/node_setup.h"
+#include "userland/run/base/history.h"
 #include "userland/run/app/pid_one.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/base/systemd.h"
@@ -31,8 +38,6 @@
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/notice.h"
-
-#define TERM_MS 5000 /* time between SIGTERM and SIGKILL */
 
 /* ---- Code that runs in a child of PID 1 ---- */
 
@@ -50,7 +55,10 @@ const char *app_libexec(const char *name)
 	snprintf(path, sizeof(path), "%s/%s", self, name);
 	if (access(path, X_OK) == 0)
 		return path;
-	snprintf(path, sizeof(path), "%s/../libexec/netssi/%s", self, name);
+	snprintf(path, sizeof(path), "%s/../libexec/netssi/upgraded/%s", self,
+		 name); /* see scripts/install */
+	if (access(path, X_OK) < 0)
+		snprintf(path, sizeof(path), "%s/../libexec/netssi/%s", self, name);
 	if (access(path, X_OK) == 0 && realpath(path, self))
 		snprintf(path, sizeof(path), "%s", self);
 	return path;
@@ -58,22 +66,22 @@ const char *app_libexec(const char *name)
 
 /*
  * A first start inherits the directory from the supervisor, and on the user's node also the attributes. A
- * restart cannot.
+ * restart cannot, and options may have changed both.
  */
 static int apply_start_record(const struct run_opts *o)
 {
 	int err;
 
 	start_record_set_environment();
-	if (o->again || o->remote)
+	if (o->again || o->remote || json_object_size(o->settings))
 		start_record_set_attributes(true);
-	if (!o->again)
+	if (!o->again && !o->image_options.workdir)
 		return 0;
 	err = start_record_enter_directory(o);
 	if (err == 0)
 		return 0;
-	dprintf(2, "ssi-run: error: cannot restart %s in %s: %s; create the directory on this node\n",
-		o->name, o->cwd, strerror(-err));
+	dprintf(2, "ssi-run: error: cannot %s %s in %s: %s; create the directory on this node\n",
+		o->again ? "restart" : "start", o->name, o->cwd, strerror(-err));
 	return -1;
 }
 
@@ -110,11 +118,46 @@ static void set_await(char *const *dirs)
 		setenv(SSI_AWAIT, all, 1);
 }
 
+/* The number in a stale PID file would soon be that of another process of the application. */
+static void remove_pid_file(const char *path)
+{
+	const char *name;
+	_close_ int dir = *path ? safe_path_above(path, &name, false) : -1;
+
+	if (dir >= 0)
+		unlinkat(dir, name, 0);
+}
+
+static void set_start_instructions(json_t *settings)
+{
+	json_t *pre = json_object_get(settings, "pre");
+	char text[32];
+
+	for (unsigned int i = 0; i <= json_array_size(pre); i++) {
+		snprintf(text, sizeof(text), INIT_PRE, i);
+		if (i < json_array_size(pre))
+			setenv(text, json_string_value(json_array_get(pre, i)) ?: "", 1);
+		else
+			unsetenv(text);
+	}
+	snprintf(text, sizeof(text), "%lld", (long long)field_int(settings, "capabilities"));
+	unsetenv(INIT_CAPABILITIES);
+	unsetenv(INIT_FORKING);
+	if (field_int(settings, "capabilities"))
+		setenv(INIT_CAPABILITIES, text, 1);
+	if (lifecycle_is_forking())
+		setenv(INIT_FORKING, field_text(settings, "pid-file"), 1);
+	else if (lifecycle_needs_notify())
+		setenv(INIT_REPORT, "", 1);
+	remove_pid_file(field_text(settings, "pid-file"));
+}
+
 /* An image's environment must not instruct ssi-init. Its root is mounted where the volumes are. */
 static void set_instructions(const struct run_opts *o)
 {
 	unsetenv(SSI_AWAIT);
 	unsetenv(IMAGE_WORKDIR_ENV);
+	set_start_instructions(o->settings);
 	if (o->image) {
 		setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1);
 		setenv(NOTICE_ENV, ROOT_NOTICE, 1);
@@ -205,10 +248,10 @@ int app_prepare(void)
 	int err;
 
 	if (run.space.init > 0)
-		return space_set_up(&run.space);
+		return space_set_up(&run.space) ?: limits_update();
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
-	err = app_image_claim() ?: notice_open();
+	err = app_image_claim() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
 	if (err < 0)
 		return err;
 	run.space.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
@@ -216,14 +259,20 @@ int app_prepare(void)
 	run.space.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
 	run.space.ended = app_child_ended;
 	run.space.lost = app_lost;
+	run.space.terms.stop_ms = lifecycle_stop_ms();
+	run.space.terms.supervisor_stops = lifecycle_has_stop();
+	limits_get(run.space.terms.limits);
 	watcher = tmpwatch_hold();
-	return space_open(&run.space, run.opts.name, !run.opts.ipc_host);
+	err = space_open(&run.space, run.opts.name, !run.opts.ipc_host) ?: limits_update();
+	if (err < 0)
+		space_close(&run.space);
+	return err;
 }
 
 void app_set_pids(const pid_t *pids)
 {
 	run.pid = space_host_pid(pids, run.space.nested ? 1 : ROOT_PID);
-	run.main_pid = run.space.nested ? run.pid : space_host_pid(pids, MAIN_PID);
+	run.main_pid = run.space.nested || lifecycle_is_forking() ? run.pid : space_host_pid(pids, MAIN_PID);
 	if (run.space.nested && run.pid)
 		space_set_first(&run.space, run.pid);
 }
@@ -290,6 +339,7 @@ int app_start(void)
 	run.space.first = err;
 	app_find_pids();
 	run.state = RUN_RUNNING;
+	lifecycle_begin();
 	health_begin();
 	return 0;
 }
@@ -314,36 +364,27 @@ void app_arrived(const char *dir, json_t *health, bool from_checkpoint)
 	run.drained = false;
 	if (!start_record_exists() && start_record_import(dir, &run.opts) < 0)
 		reconstruct_start_record();
+	lifecycle_import(dir, from_checkpoint);
 	health_import(health, from_checkpoint);
 }
 
 static int replaced_signal; /* the signal for which PID 1 was killed, or 0 */
 
-/* Signals CMD or its process group. Returns 0 or -errno. */
-static int signal_program(int sig, bool group)
+int app_signal_program(int sig, bool group)
 {
-	pid_t pid = run.space.nested ? run.space.first : MAIN_PID;
+	pid_t pid = run.space.nested ? run.space.first : lifecycle_main_pid();
 	int instead = run.space.nested ? pid_one_replacement(run.main_pid, sig) : 0;
 
+	if (sig == SIGKILL && lifecycle_is_forking()) /* the daemon may not be known yet */
+		pid = ROOT_PID;
 	if (instead == SIGKILL && !replaced_signal)
 		replaced_signal = sig;
 	return space_kill(&run.space, group ? -pid : pid, instead ?: sig);
 }
 
-static void on_kill_timeout(struct timer *t)
-{
-	if (run.state == RUN_RUNNING)
-		signal_program(SIGKILL, false);
-	else if (run.state == RUN_PAUSED || run.state == RUN_FROZEN)
-		loop_timer(t, TERM_MS);
-}
-
 void app_terminate(void)
 {
-	static struct timer killer = {.fn = on_kill_timeout};
-
-	signal_program(app_image_signal(SIGTERM), false);
-	loop_timer(&killer, TERM_MS);
+	lifecycle_stop();
 }
 
 /* Terminal signals are sent to the whole process group, as a terminal would do. */
@@ -440,14 +481,17 @@ void app_signal(int sig)
 		relay_send_signal(sig);
 		return;
 	}
-	if (!from_terminal(sig) || signal_program(sig, true) < 0)
-		signal_program(app_image_signal(sig), false);
+	if (sig == SIGTERM && lifecycle_has_stop())
+		lifecycle_stop();
+	else if (!from_terminal(sig) || app_signal_program(sig, true) < 0)
+		app_signal_program(app_image_signal(sig), false);
 }
 
 static void exit_like_app(void)
 {
 	const char *lost = relay_output_lost();
 
+	history_flush();
 	if (lost)
 		run_say("error: the output of %s is incomplete: %s", run.opts.name, lost);
 	if (lost && !run.exit_status)
@@ -535,16 +579,17 @@ static int count_daemonized(void)
  */
 static int adjust_exit_status(int status)
 {
-	int left = status ? 0 : count_daemonized();
+	int left = status || lifecycle_is_forking() ? 0 : count_daemonized();
 
 	if (left)
-		run_say("%s exited, and its background processes were killed; run it in the foreground",
+		run_say("%s exited, and its background processes were killed; run it in the foreground, or "
+			"use --type forking",
 			run.opts.name);
 	if (run.report < 0 || (!status && !left)) {
 		run_report();
 		return status;
 	}
-	if (status)
+	if (status && !run.refused)
 		run_say("%s exited immediately; see its output in " LOGFILE_DIR "/%s.log", run.opts.name,
 			run.opts.name);
 	return status ?: RUN_EXIT << 8;
@@ -553,8 +598,10 @@ static int adjust_exit_status(int status)
 void app_child_ended(struct space *s, pid_t pid, int status)
 {
 	(void)s;
-	if (health_child_ended(pid, status) || pid != run.space.first)
+	if (health_child_ended(pid, status) || hooks_child_ended(pid, status) || pid != run.space.first)
 		return;
+	notify_drain();
+	status = run.state == RUN_RESTORED ? status : lifecycle_ended(status);
 	if (status == SIGKILL && replaced_signal)
 		status = replaced_signal;
 	if (run.state == RUN_RESTORED)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -98,4 +99,28 @@ void command_kill_all(void)
 			kill_listed(pid);
 		fclose(children);
 	} while (wait(NULL) > 0);
+}
+
+int command_run(const struct run_opts *o, char *const *cmd)
+{
+	int status = SIGKILL;
+	sigset_t wanted;
+	pid_t command;
+
+	sigemptyset(&wanted);
+	sigaddset(&wanted, SIGTERM);
+	sigaddset(&wanted, SIGCHLD);
+	sigprocmask(SIG_BLOCK, &wanted, NULL);
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	command = fork();
+	if (command == 0)
+		_exit(command_exec(o, cmd, NULL));
+	if (command < 0) {
+		perror("cannot start the command");
+		return 1;
+	}
+	while (sigwaitinfo(&wanted, NULL) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
+		;
+	command_kill_all();
+	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

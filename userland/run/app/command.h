@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Runs a command beside the application, for a health check or `netctl enter`. Call these in a worker. */
+/* Runs a command beside the application, for a health check, a hook or `netctl enter`. Call these in a worker. */
 #ifndef SSI_RUN_COMMAND_H
 #define SSI_RUN_COMMAND_H
 
@@ -12,5 +12,10 @@
 int command_exec(const struct run_opts *o, char *const *cmd, const char *term);
 /* Kills and reaps all descendants. The caller must be a subreaper. */
 void command_kill_all(void);
+/*
+ * Runs `cmd` as with command_exec() until it exits or SIGTERM arrives, and returns its exit status. Kills every
+ * process that it has started, which would otherwise become part of the application.
+ */
+int command_run(const struct run_opts *o, char *const *cmd);
 
 #endif

@@ -17,6 +17,7 @@
 #include "userland/run/app/restart.h"
 #include "userland/run/app/health_probe.h"
 #include "userland/run/app/control.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
@@ -282,7 +283,7 @@ static void on_probe_timeout(struct timer *t)
 
 static bool may_probe(void)
 {
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] || is_fenced()) {
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || lifecycle_is_starting() || is_fenced()) {
 		health.running_since = 0;
 		return false;
 	}
@@ -378,7 +379,7 @@ void health_import(json_t *state, bool from_checkpoint)
 void health_request(const char *op)
 {
 	static const char *const harmless[] = {"prepare", "go",	    "say",    "signal", "logs",
-					       "stdio",	  "weight", "refuse", "enter"};
+					       "stdio",	  "weight", "refuse", "enter",	"reload"};
 
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))

@@ -11,9 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -211,7 +209,7 @@ static int probe_port(const struct run_opts *o, enum health_kind kind, int port,
 /* ---- Command probes ---- */
 
 /* An image need not have a shell, so its check may also be a JSON array of words, as with podman. */
-static int exec_check(const struct run_opts *o)
+static int probe_command(const struct run_opts *o)
 {
 	json_t *words = o->image ? json_loads(o->health.what, 0, NULL) : NULL;
 	size_t n = json_array_size(words);
@@ -219,35 +217,7 @@ static int exec_check(const struct run_opts *o)
 
 	for (size_t i = 0; argv && i < n; i++)
 		argv[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");
-	return argv ? command_exec(o, argv, NULL) : 1;
-}
-
-/*
- * Waits for the command or for SIGTERM, and then kills every process that the command started. A process that
- * was left behind, even in another session, would become part of the application.
- */
-static int probe_command(const struct run_opts *o)
-{
-	int status = SIGKILL;
-	sigset_t wanted;
-	pid_t command;
-
-	sigemptyset(&wanted);
-	sigaddset(&wanted, SIGTERM);
-	sigaddset(&wanted, SIGCHLD);
-	sigprocmask(SIG_BLOCK, &wanted, NULL);
-	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	command = fork();
-	if (command == 0)
-		_exit(exec_check(o));
-	if (command < 0) {
-		perror("cannot start the health command");
-		return 1;
-	}
-	while (sigwaitinfo(&wanted, NULL) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
-		;
-	command_kill_all();
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	return argv ? command_run(o, argv) : 1;
 }
 
 int health_probe(const struct run_opts *o)

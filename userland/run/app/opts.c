@@ -26,10 +26,12 @@
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/util/units.h"
 #include "userland/lib/util/version.h"
+#include "userland/run/app/settings.h"
 #include "userland/run/image/podman_options.h"
 
 #define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_DEFAULT 100
+#define GROUPS_MAX     1024
 #define CPUS_MAX       65535
 
 static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
@@ -37,7 +39,10 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "Run CMD as a cluster application: a single instance that can be live-migrated.\n"
 			    "\n"
 			    "  --name NAME     name in the cluster (default: the base name of CMD)\n"
-			    "  --user USER     run CMD as USER\n"
+			    "  --user USER[:GROUP]  run CMD as USER\n"
+			    "  --env NAME[=VALUE]  set an environment variable; can be repeated\n"
+			    "  --env-file FILE read environment variables from FILE\n"
+			    "  --workdir DIR   run CMD in DIR\n"
 			    "  --detach        print the name and log file, then run in the background\n"
 			    "  --standby       wait until no application with this name runs, then start\n"
 			    "  --data DIR      migrate DIR with the application; can be repeated\n"
@@ -55,16 +60,38 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "                  movable (default): disable features that block migration,\n"
 			    "                  such as io_uring, MPTCP and namespaces; all: allow them\n"
 			    "\n"
+			    "Limits, which hold on every node:\n"
+			    "  --memory-max SIZE, --memory-high SIZE, --swap-max SIZE\n"
+			    "                  hard and throttling limits of memory, and limit of swap\n"
+			    "  --cpu-max CPUS  CPU time, such as 1.5 or 150%\n"
+			    "  --cpu-weight N  share of a busy CPU, 1 to 10000 (default: 100)\n"
+			    "  --tasks-max N   processes and threads\n"
+			    "  --ulimit NAME=SOFT[:HARD]  resource limit of each process; can be repeated\n"
+			    "\n"
+			    "Process attributes:\n"
+			    "  --groups LIST   further supplementary groups\n"
+			    "  --capabilities LIST  ambient capabilities, such as net_bind_service\n"
+			    "  --no-new-privileges  ignore set-user-ID bits and file capabilities\n"
+			    "  --umask MODE, --nice N, --oom-score-adj N\n"
+			    "\n"
+			    "Start, reload and stop:\n"
+			    "  --type simple|notify|forking\n"
+			    "                  CMD is ready at once (default), at READY=1, or when it exits\n"
+			    "                  and leaves a daemon\n"
+			    "  --pid-file FILE the PID file of that daemon\n"
+			    "  --directory DIR[:MODE]  create DIR for the user on each node\n"
+			    "  --replaces UNIT stop and block this systemd unit on each node\n"
+			    "  --pre CMD, --post CMD, --reload CMD, --stop CMD\n"
+			    "                  shell commands; each can be repeated; +CMD runs as root\n"
+			    "  --reload-signal SIG, --stop-signal SIG  (defaults: HUP and TERM)\n"
+			    "  --start-timeout TIME, --stop-timeout TIME  (defaults: 90s and 5s)\n"
+			    "\n"
 			    "Container images:\n"
 			    "  --image IMAGE   run an OCI image, such as redis:8 or oci-archive:FILE\n"
 			    "  --data DIR:PLACE  mount DIR at PLACE, and migrate it with the application\n"
 			    "  --mount PATH:PLACE[:ro]\n"
 			    "                  mount each node's own PATH at PLACE\n"
-			    "  --env NAME[=VALUE]  set an environment variable; can be repeated\n"
-			    "  --env-file FILE read environment variables from FILE\n"
 			    "  --entrypoint CMD  replace the image's entrypoint and command\n"
-			    "  --user USER[:GROUP]  replace the image's user\n"
-			    "  --workdir DIR   replace the image's working directory\n"
 			    "  --init          run the program below an init process instead of as PID 1\n"
 			    "  --health-from-image  use the image's HEALTHCHECK unless --health is given\n"
 			    "  --pull missing|always|never\n"
@@ -107,7 +134,10 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "Exit status: that of CMD, or 124 if the name is taken, 125 if ssi-run failed,\n"
 			    "126 if CMD cannot be executed, 127 if CMD was not found.\n";
 
-static const struct option options[] = {
+#define OPTIONS_MAX 128
+
+/* add_setting_options() appends those of settings.h. */
+static struct option options[OPTIONS_MAX] = {
 	{"name", required_argument, NULL, 'n'},
 	{"user", required_argument, NULL, 'u'},
 	{"standby", no_argument, NULL, 's'},
@@ -127,6 +157,7 @@ static const struct option options[] = {
 	{"health-timeout", required_argument, NULL, 'T'},
 	{"health-failures", required_argument, NULL, 'F'},
 	{"again", optional_argument, NULL, 'A'},
+	{"again-with", required_argument, NULL, 'W'},
 	{"share", no_argument, NULL, 'g'},
 	{"weight", required_argument, NULL, 'w'},
 	{"affinity", required_argument, NULL, 'a'},
@@ -148,8 +179,19 @@ static const struct option options[] = {
 	{"pull", required_argument, NULL, 'O'},
 	{"init", no_argument, NULL, 'O'},
 	{"health-from-image", no_argument, NULL, 'O'},
-	{0},
 };
+
+static void add_setting_options(void)
+{
+	struct option *next = options;
+	const char *name;
+	bool has_value;
+
+	while (next->name && next->val != 'V')
+		next++;
+	for (size_t i = 0; (name = setting_name(i, &has_value)); i++)
+		next[i] = (struct option){name, has_value ? required_argument : no_argument, NULL, 'V'};
+}
 
 bool opts_name_ok(const char *name, const char **why)
 {
@@ -205,43 +247,73 @@ int opts_find_command(const char *cmd)
 	return best;
 }
 
-static char *groups_text(const struct passwd *pw)
+/* Returns the decimal number in `text`, or -1 if `text` is anything else or the number exceeds `max`. */
+static int number(const char *text, int max)
 {
-	gid_t list[1024];
-	int n = 1024;
-	char *text = NULL;
-	size_t size;
-	FILE *f = open_memstream(&text, &size);
+	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, NULL, 10) : -1;
 
+	return n > max ? -1 : (int)n;
+}
+
+static bool find_group(const char *name, gid_t *gid)
+{
+	const struct group *group = getgrnam(name);
+
+	*gid = group ? group->gr_gid : (gid_t)number(name, INT_MAX);
+	if (*gid == (gid_t)-1)
+		log_err("unknown group '%s'; `getent group` lists the groups", name);
+	return *gid != (gid_t)-1;
+}
+
+/* Returns the user's groups and those of --groups, or NULL. */
+static char *groups_text(const struct run_opts *o)
+{
+	_free_ char *further = strdup(field_text(o->settings, "groups")), *text = NULL;
+	gid_t list[GROUPS_MAX];
+	int n = GROUPS_MAX;
+	size_t size;
+	FILE *f;
+
+	if (getgrouplist(o->user, o->gid, list, &n) < 0)
+		n = GROUPS_MAX;
+	for (char *rest = further, *name; n < GROUPS_MAX && (name = strsep(&rest, ","));)
+		if (*name && !find_group(name, &list[n++]))
+			return NULL;
+	f = open_memstream(&text, &size);
 	if (!f)
 		return NULL;
-	if (getgrouplist(pw->pw_name, pw->pw_gid, list, &n) < 0)
-		n = 1024;
 	for (int i = 0; i < n; i++)
 		fprintf(f, "%s%u", i ? "," : "", list[i]);
 	fclose(f);
-	return text;
+	return take_ptr(text);
 }
 
 static int set_user(struct run_opts *o)
 {
+	const char *user = o->user ?: json_object_get(o->settings, "groups") ? "0" : NULL, *group;
 	const struct passwd *pw;
+	_free_ char *name = NULL;
 
 	o->uid = getuid();
 	o->gid = getgid();
-	if (!o->user)
+	if (!user)
 		return 0;
-	pw = getpwnam(o->user);
+	name = must(strndup(user, strcspn(user, ":")));
+	group = strchr(user, ':');
+	pw = getpwnam(name) ?: getpwuid((uid_t)number(name, INT_MAX));
 	if (!pw) {
-		log_err("unknown user '%s'; `getent passwd` lists the users", o->user);
+		log_err("unknown user '%s'; `getent passwd` lists the users", name);
 		return -1;
 	}
 	o->uid = pw->pw_uid;
 	o->gid = pw->pw_gid;
-	o->groups = groups_text(pw);
-	o->home = strdup(pw->pw_dir);
-	o->shell = strdup(pw->pw_shell);
-	return o->groups && o->home && o->shell ? 0 : -1;
+	o->user = must(strdup(pw->pw_name));
+	o->home = must(strdup(pw->pw_dir));
+	o->shell = must(strdup(pw->pw_shell));
+	if (group && !find_group(group + 1, &o->gid))
+		return -1;
+	o->groups = groups_text(o);
+	return o->groups ? 0 : -1;
 }
 
 /* Returns the reason why `dir` cannot be a data directory, or NULL if it can. */
@@ -503,14 +575,6 @@ static bool is_utf8(const char *value)
 	return is;
 }
 
-/* Returns the decimal number in `text`, or -1 if `text` is anything else or the number exceeds `max`. */
-static int number(const char *text, int max)
-{
-	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, NULL, 10) : -1;
-
-	return n > max ? -1 : (int)n;
-}
-
 #define HEALTH_TIMES "use a duration from 100ms to 24h, such as 1.5s"
 
 static int set_health(struct health_spec *h, int c, const char *value)
@@ -691,7 +755,8 @@ static bool is_empty_rule(const struct run_opts *o, const char *key)
 static const char *placement_conflict(const struct run_opts *o)
 {
 	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
-		return "--cpus and --memory require --job";
+		return "--cpus and --memory require --job; to limit an application, use --cpu-max and "
+		       "--memory-max";
 	if (o->job && (o->standby || o->share || o->health.what || o->image_options.health || o->n_data))
 		return "--job cannot be combined with --standby, --share, --health or --data, which are for "
 		       "services";
@@ -712,9 +777,41 @@ static const char *placement_conflict(const struct run_opts *o)
 /* A start for another node gets the environment with the start record, and may lack the file. */
 static int read_image_option(struct run_opts *o, const char *name)
 {
+	const char *dependent = o->image_options.dependent;
+
 	if (o->remote && !strcmp(name, "env-file"))
 		return 1;
-	return image_option(&o->image_options, name, optarg) < 0 ? -1 : 1;
+	if (image_option(&o->image_options, name, optarg) < 0)
+		return -1;
+	if (!strcmp(name, "env") || !strcmp(name, "env-file") || !strcmp(name, "workdir"))
+		o->image_options.dependent = dependent;
+	return 1;
+}
+
+static int read_setting(struct run_opts *o, const char *name)
+{
+	const char *valid = setting_parse(o->settings, name, optarg);
+
+	if (valid)
+		log_err("--%s %.80s: use %s", name, optarg, valid);
+	return valid ? -1 : 1;
+}
+
+static void take_settings(struct run_opts *o, json_t *from)
+{
+	json_decref(o->settings);
+	json_decref(o->unit_limits);
+	o->settings = json_incref(json_object_get(from, "settings")) ?: json_object();
+	o->unit_limits = json_incref(json_object_get(from, "unit_limits"));
+}
+
+/* A restart passes the settings as JSON. */
+static int read_restart_settings(struct run_opts *o)
+{
+	json_auto_t *both = json_loads(optarg, 0, NULL);
+
+	take_settings(o, both);
+	return o->again && both ? 1 : bad_option("%s is for use by ssi-run only", "--again-with");
 }
 
 /* Separates the places in the image from the --data directories. */
@@ -765,12 +862,18 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 
 	o->weight = -1;
 	o->rules = json_object();
+	o->settings = json_object();
+	add_setting_options();
 	o->options = argv + 1;
 	optind = 1;
 	opterr = 0;
 	while (r == 1 && (c = getopt_long(argc, argv, "+:", options, &at)) != -1) {
 		if (c == 'O')
 			r = read_image_option(o, options[at].name);
+		else if (c == 'V')
+			r = read_setting(o, options[at].name);
+		else if (c == 'W')
+			r = read_restart_settings(o);
 		else if (strchr("NrjCM", c))
 			r = placement_option(o, &options[at]);
 		else
@@ -783,10 +886,19 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 	return r;
 }
 
+/* Returns true if the search for CMD at the start can have another result than one in this process. */
+static bool may_be_elsewhere(const struct run_opts *o)
+{
+	const struct image_options *given = &o->image_options;
+
+	return *o->node || o->job || json_object_get(o->settings, "pre") ||
+	       (**o->cmd != '/' && (given->workdir || given->env || given->env_files));
+}
+
 enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 {
 	char image_name[OPTS_NAME_MAX + 1];
-	const char *name = NULL;
+	const char *name = NULL, *conflict;
 	int c, r = read_options(o, argc, argv, &name);
 
 	if (r < 1)
@@ -798,8 +910,9 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	o->cmd = argv + optind;
 	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
-	if (placement_conflict(o)) {
-		log_err("%s", placement_conflict(o));
+	conflict = placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);
+	if (conflict) {
+		log_err("%s", conflict);
 		return OPTS_ERROR;
 	}
 	if (o->remote)
@@ -814,15 +927,17 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	}
 	if (*o->image_options.reference) /* the image has the user, the directory and the command */
 		return set_name(o, name, image_name) < 0 ? OPTS_ERROR : OPTS_RUN;
-	if (set_name(o, name, *o->cmd) < 0 || (!o->remote && set_user(o) < 0))
+	if (set_name(o, name, *o->cmd) < 0 || (!o->remote && !o->again && set_user(o) < 0))
 		return OPTS_ERROR;
 	if (o->again || o->remote) /* the start record has the directory and the PATH */
 		return OPTS_RUN;
-	if (!getcwd(o->cwd, sizeof(o->cwd))) {
+	if (o->image_options.workdir)
+		snprintf(o->cwd, sizeof(o->cwd), "%s", o->image_options.workdir);
+	else if (!getcwd(o->cwd, sizeof(o->cwd))) {
 		log_err("the current directory no longer exists; change to another one");
 		return OPTS_ERROR;
 	}
-	c = *o->node || o->job ? 0 : opts_find_command(*o->cmd); /* another node may have it */
+	c = may_be_elsewhere(o) ? 0 : opts_find_command(*o->cmd);
 	if (c)
 		log_err("cannot run '%s': %s", *o->cmd,
 			c == 127 ? "no such command; check its name and PATH"
@@ -883,6 +998,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->share = strchr(name, '@');
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));
+	take_settings(o, desc);
 	o->image = json_incref(json_object_get(desc, "image"));
 	snprintf(o->hostname, sizeof(o->hostname), "%s", field_text(desc, "hostname"));
 	o->by_client = has_flag(flags, "by-client");

@@ -47,13 +47,15 @@ struct run_opts {
 	char node[OPTS_NAME_MAX + 1]; /* --node; "" for this node, or for any node if this is a job */
 	bool job;
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
-	json_t *rules;	/* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
-	char **options; /* the words of the command line before CMD */
+	json_t *settings;    /* see settings.h; may be NULL */
+	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
+	json_t *rules;	     /* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
+	char **options;	     /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];
 	struct health_spec health;
-	struct image_options image_options;
+	struct image_options image_options; /* env, env_files and workdir also apply without an image */
 	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
 	bool again;    /* restarted by its supervisor: see restart.h */
 	bool service;  /* an instance of a service: netd restarts it; see lib/proto/service.h */

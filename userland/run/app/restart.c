@@ -88,6 +88,15 @@ static void add_rules(struct words *w, json_t *rules)
 	}
 }
 
+static void add_settings(struct words *w, const struct run_opts *o)
+{
+	json_auto_t *both = json_pack("{sO* sO*}", "settings", o->settings, "unit_limits", o->unit_limits);
+	_free_ char *text = json_dumps(both, JSON_COMPACT);
+
+	add_pair(w, "--again-with", text);
+	restart_wanted &= text != NULL;
+}
+
 static struct words build_argv(const struct run_opts *o)
 {
 	char again[sizeof(run.home) + 8];
@@ -112,6 +121,7 @@ static struct words build_argv(const struct run_opts *o)
 		add_pair(&w, "--data", o->data[i]);
 	add_health(&w, &o->health);
 	add_rules(&w, o->rules);
+	add_settings(&w, o);
 	add(&w, "--");
 	for (char **word = o->cmd; *word; word++)
 		add(&w, *word);

@@ -11,6 +11,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/base/history.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/app_image.h"
 
@@ -35,6 +36,7 @@ void run_say(const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text) - 1, fmt, ap);
 	va_end(ap);
+	history_note("%s", text);
 	if (run.opts.detach && run.report < 0) {
 		logfile_write("ssi-run: ", 9);
 		logfile_write(text, strlen(text));

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "userland/lib/proto/supervisor.h"
+#include "userland/run/app/init_protocol.h"
 #include "userland/run/app/opts.h"
 #include "userland/run/base/namespaces.h"
 #include "userland/run/base/paths.h"
@@ -35,6 +36,7 @@ enum run_state {
 /* Calls from this layer into migrate/, which is above it. */
 struct migration_hooks {
 	bool (*is_busy)(void);	     /* a migration or checkpoint request has not been answered yet */
+	bool (*has_images)(void);    /* a migration or checkpoint has an image directory on this node */
 	bool (*is_checkpoint)(void); /* the current freeze is for a checkpoint and not for a migration */
 	/*
 	 * True while the application is being migrated back to this foreground supervisor. It is frozen
@@ -52,15 +54,15 @@ struct run {
 	struct run_opts opts;
 	enum run_state state;
 	struct space space;
-	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; both are CMD's if it is nested */
+	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; equal if CMD is nested or a forking daemon */
 	char origin[64];     /* node on which ssi-run started the application */
 	char home[64];	     /* home node; "" if not yet known or started by an older release */
 	char here[64];	     /* name of this node; "" if not yet known */
 	char place[64];	     /* RUN_MOVED: node that now runs the application */
 	int64_t since_ms;
-	bool user_away;	 /* --keeper: the user is on another node or is gone */
-	bool drained;	 /* RUN_MOVED: this node is drained and may be shut down */
-	bool refused;	 /* netd refused a port, and the application is being terminated */
+	bool user_away; /* --keeper: the user is on another node or is gone */
+	bool drained;	/* RUN_MOVED: this node is drained and may be shut down */
+	bool refused; /* the application is being terminated because a port was refused or its start failed */
 	int exit_status; /* wait status */
 	int report;	 /* pipe to the waiting parent process, or -1 */
 };
@@ -99,7 +101,9 @@ int app_start(void);
  * restored application runs.
  */
 void app_arrived(const char *dir, json_t *health, bool from_checkpoint);
-void app_terminate(void); /* sends SIGTERM, and SIGKILL if the application does not exit in time */
+void app_terminate(void); /* see lifecycle_stop() */
+/* Signals the main process or its process group at once. Returns 0 or -errno. */
+int app_signal_program(int sig, bool group);
 void app_signal(int sig);
 bool app_is_term_signal(int sig); /* true for SIGTERM, SIGINT, SIGHUP and SIGQUIT */
 /*
@@ -125,6 +129,7 @@ void calls_hide(void);
 /* sd_notify.c */
 int notify_open(bool relay);
 void notify_pass(const char *text, size_t len);
+void notify_drain(void); /* handles the queued messages */
 void notify_close(void);
 
 #endif

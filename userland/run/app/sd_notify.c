@@ -19,10 +19,12 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/base/inbox.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
 
 #define NOTIFY_DIR  RUN_DIR "/notify"
 #define MESSAGE_MAX 4096
+#define DRAIN_MAX   1024
 
 static struct watch watch = {.fd = -1};
 static struct inbox inbox;
@@ -67,19 +69,37 @@ static bool is_ours(const struct ucred *from)
 	return space_holds(&run.space, from->pid) || from->uid == 0 || from->uid == run.opts.uid;
 }
 
-static void message(struct watch *w, short revents)
+/* Returns false if no message was queued. */
+static bool receive(void)
 {
-	char text[MESSAGE_MAX];
+	char text[MESSAGE_MAX + 1];
 	struct ucred from;
-	ssize_t n = inbox_recv(w->fd, text, sizeof(text), &from);
+	ssize_t n = inbox_recv(watch.fd, text, MESSAGE_MAX, &from);
 
-	(void)revents;
 	if (n <= 0 || !is_ours(&from))
-		return;
+		return n >= 0;
 	if (run.user_away)
 		relay_send_notify(text, (size_t)n);
 	else
 		notify_pass(text, (size_t)n);
+	text[n] = '\0';
+	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
+		lifecycle_notified(line);
+	return true;
+}
+
+static void message(struct watch *w, short revents)
+{
+	(void)w;
+	(void)revents;
+	receive();
+}
+
+/* The limit keeps a flood from another user from prolonging the downtime. */
+void notify_drain(void)
+{
+	for (int i = 0; i < DRAIN_MAX && watch.fd >= 0 && receive(); i++)
+		;
 }
 
 /*
@@ -89,13 +109,14 @@ static void message(struct watch *w, short revents)
 int notify_open(bool relay)
 {
 	const char *env = getenv("NOTIFY_SOCKET");
+	bool has_manager = !relay && env && *env && !run.opts.detach;
 	int fd;
 
-	if (!relay && (!env || !*env || run.opts.detach)) {
+	if (!relay && !has_manager && !lifecycle_needs_notify()) {
 		unsetenv("NOTIFY_SOCKET");
 		return 0;
 	}
-	if (!relay)
+	if (has_manager)
 		manager = strdup(env);
 	fd = inbox_open(&inbox, NOTIFY_DIR, run.opts.name);
 	if (fd < 0)

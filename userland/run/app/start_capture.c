@@ -16,6 +16,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -124,6 +125,32 @@ static void put_attributes(struct draft *d, pid_t pid)
 	put_cpus(d, pid);
 }
 
+/* The first entry of a key counts, except that all limits are applied in order. */
+static void put_own_attributes(struct draft *d, json_t *settings)
+{
+	json_t *ulimits = json_object_get(settings, "ulimit");
+	json_int_t soft, hard;
+	int resource;
+
+	if (json_object_get(settings, "umask"))
+		put(d, "umask=%o", (int)field_int(settings, "umask"));
+	if (json_object_get(settings, "nice"))
+		put(d, "nice=%d", (int)field_int(settings, "nice"));
+	if (json_object_get(settings, "oom-score-adj"))
+		put(d, "oom=%d", (int)field_int(settings, "oom-score-adj"));
+	if (field_true(settings, "no-new-privileges"))
+		put(d, "no_new_privs=1");
+	put_attributes(d, 0);
+	for (size_t i = 0; !json_unpack(json_array_get(ulimits, i), "[i I I]", &resource, &soft, &hard); i++)
+		put(d, "limit=%d %llu %llu", resource, (unsigned long long)soft, (unsigned long long)hard);
+}
+
+static void put_strings(struct draft *d, const char *key, json_t *list)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		put(d, "%s=%s", key, json_string_value(json_array_get(list, i)));
+}
+
 int start_record_capture(struct run_opts *o)
 {
 	struct draft d;
@@ -141,15 +168,11 @@ int start_record_capture(struct run_opts *o)
 		put(&d, "env=USER=%s", o->user);
 		put(&d, "env=LOGNAME=%s", o->user);
 	}
-	put_attributes(&d, 0);
+	put_strings(&d, "env", o->image_options.env_files);
+	put_strings(&d, "env", o->image_options.env);
+	put_own_attributes(&d, o->settings);
 	put_line(&d, "ignored", 0, "status", "SigIgn:\t");
 	return draft_end(&d, o);
-}
-
-static void put_strings(struct draft *d, const char *key, json_t *list)
-{
-	for (size_t i = 0; i < json_array_size(list); i++)
-		put(d, "%s=%s", key, json_string_value(json_array_get(list, i)));
 }
 
 int start_record_capture_image(struct run_opts *o, const struct image_start *image)
@@ -168,7 +191,7 @@ int start_record_capture_image(struct run_opts *o, const struct image_start *ima
 	put(&d, "groups=%s", image->user.groups);
 	put_strings(&d, "arg", image->cmd);
 	put_strings(&d, "env", image->env);
-	put_attributes(&d, 0);
+	put_own_attributes(&d, o->settings);
 	return draft_end(&d, o);
 }
 

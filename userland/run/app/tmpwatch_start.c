@@ -24,7 +24,7 @@ static void __attribute__((noreturn)) exec_watcher(int listener)
 	run_to_null(1, 2);
 	close_range(3, ~0U, 0);
 	setsid();
-	cgroup_leave("tmpwatch");
+	cgroup_leave("tmpwatch", 0);
 	setpriority(PRIO_PROCESS, 0, 0);
 	worker_protect();
 	sigemptyset(&none);

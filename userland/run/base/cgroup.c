@@ -4,7 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +25,6 @@
 #define DRAIN_UNIT	   "netssi-drain.service"
 #define DRAIN_PATH	   MANAGER_PATH "/unit/netssi_2ddrain_2eservice"
 #define OWN_MOUNT	   "/run/netssi/cgroup2"
-#define JOB_TIMEOUT_US	   60000000   /* systemd may be busy booting or reloading units */
 #define APP_STOP_US	   1200000000 /* it exits with its supervisor unless it hangs in the kernel */
 #define SUPERVISOR_STOP_US 90000000   /* systemd's default for services */
 
@@ -65,16 +64,24 @@ static int join(const char *path, pid_t pid)
 	return err;
 }
 
-static int make_scope(const char *path, pid_t pid)
+static int make_scope(const char *path, pid_t pid, const struct cgroup_terms *terms)
 {
 	char dir[1200];
 
 	snprintf(dir, sizeof(dir), "%s/" CGROUP_SLICE, cgroup_mount());
 	if (mkdir(dir, 0755) < 0 && errno != EEXIST)
 		return -errno;
+	for (enum limit i = 0; i < LIMITS; i++) {
+		if (terms->limits[i] == LIMIT_NONE)
+			continue;
+		limit_enable(cgroup_mount(), i);
+		limit_enable(dir, i);
+	}
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
 	if (mkdir(dir, 0755) < 0 && errno != EEXIST)
 		return -errno;
+	for (enum limit i = 0; i < LIMITS; i++) /* a killed predecessor may have left other limits */
+		limit_write(dir, i, terms->limits[i]);
 	if (!cgroup_shows(dir, "cgroup.events",
 			  "populated 1")) /* a killed predecessor may have left it frozen */
 		cgroup_write(dir, "cgroup.freeze", "0");
@@ -82,46 +89,6 @@ static int make_scope(const char *path, pid_t pid)
 }
 
 /* ---- systemd ---- */
-
-static void bus_close(sd_bus **bus)
-{
-	sd_bus_flush_close_unref(*bus);
-}
-
-static void message_unref(sd_bus_message **m)
-{
-	sd_bus_message_unref(*m);
-}
-
-struct job {
-	const char *path;
-	bool done;
-};
-
-static int job_removed(sd_bus_message *m, void *arg, sd_bus_error *error)
-{
-	struct job *job = arg;
-	const char *path = NULL;
-
-	(void)error;
-	if (sd_bus_message_is_signal(m, MANAGER_IFACE, "JobRemoved") &&
-	    sd_bus_message_read(m, "uo", NULL, &path) >= 0 && job->path && strcmp(path, job->path) == 0)
-		job->done = true;
-	return 0;
-}
-
-static int job_wait(sd_bus *bus, struct job *job)
-{
-	while (!job->done) {
-		int r = sd_bus_process(bus, NULL);
-
-		if (r == 0 && !job->done)
-			r = sd_bus_wait(bus, JOB_TIMEOUT_US) ?: -ETIMEDOUT;
-		if (r < 0)
-			return r;
-	}
-	return 0;
-}
 
 /*
  * A unit's start waits for any stopping unit that it is ordered against, in either direction. A new scope
@@ -136,47 +103,61 @@ static bool is_draining(sd_bus *bus)
 	       strcmp(state, "deactivating") == 0;
 }
 
+static int append_limits(sd_bus_message *m, const struct cgroup_terms *terms)
+{
+	int r = 0;
+
+	for (enum limit i = 0; i < LIMITS && r >= 0; i++)
+		if (terms->limits[i] != LIMIT_NONE)
+			r = sd_bus_message_append(m, "(sv)", limit_names[i].property, "t", terms->limits[i]);
+	return r;
+}
+
 /*
  * At shutdown, netssi-drain.service must stop before the scope, or no application would be left to migrate.
- * The application then exits with its supervisor, within the supervisor's stop timeout.
+ * The application then exits with its supervisor, within the supervisor's stop timeout. `terms` is NULL for
+ * the scope of a supervisor.
  */
-static int call_start_scope(sd_bus *bus, const char *unit, const char *slice, pid_t pid,
-			    sd_bus_message **reply, sd_bus_error *error)
+static int append_properties(sd_bus_message *m, pid_t pid, const struct cgroup_terms *terms, int stop_ms)
 {
-	uint64_t stop_us = strcmp(slice, CGROUP_SLICE) == 0 ? APP_STOP_US : SUPERVISOR_STOP_US;
-	_cleanup_(message_unref) sd_bus_message *m = NULL;
-	int r;
+	uint64_t stop_us = stop_ms < 0 ? UINT64_MAX
+				       : stop_ms * 1000ULL + (terms ? APP_STOP_US : SUPERVISOR_STOP_US);
+	const char *before = is_draining(sd_bus_message_get_bus(m)) ? "shutdown.target" : DRAIN_UNIT;
+	int r = sd_bus_message_open_container(m, 'a', "(sv)");
 
-	r = sd_bus_message_new_method_call(bus, &m, MANAGER, MANAGER_PATH, MANAGER_IFACE,
-					   "StartTransientUnit");
 	if (r >= 0)
-		r = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", unit, "fail", 7, "Description", "s",
-					  "netssi application", "Slice", "s", slice, "PIDs", "au", 1,
+		r = sd_bus_message_append(m, "(sv)(sv)(sv)(sv)(sv)(sv)(sv)", "Description", "s",
+					  "netssi application", "Slice", "s",
+					  terms ? CGROUP_SLICE : "system.slice", "PIDs", "au", 1,
 					  (uint32_t)pid, "DelegateControllers", "as", 0,
 					  /* delegation is for SUPERVISOR_FROZEN_GROUP */ "CollectMode", "s",
 					  "inactive-or-failed", "TimeoutStopUSec", "t", stop_us, "Before",
-					  "as", 1, is_draining(bus) ? "shutdown.target" : DRAIN_UNIT, 0);
-	return r < 0 ? r : sd_bus_call(bus, m, JOB_TIMEOUT_US, error, reply);
+					  "as", 1, before);
+	if (r >= 0 && terms && terms->supervisor_stops)
+		r = sd_bus_message_append(m, "(sv)", "KillSignal", "i", SIGCONT);
+	if (r >= 0 && terms)
+		r = append_limits(m, terms);
+	return r < 0 ? r : sd_bus_message_close_container(m);
 }
 
-static int systemd_scope(const char *unit, const char *slice, pid_t pid)
+static int systemd_scope(const char *unit, pid_t pid, const struct cgroup_terms *terms, int stop_ms)
 {
-	_cleanup_(bus_close) sd_bus *bus = NULL;
-	_cleanup_(message_unref) sd_bus_message *reply = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
 	_cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
-	struct job job = {0};
 	int r = manager_open(&bus);
 
 	if (r >= 0)
-		r = sd_bus_add_filter(bus, NULL, job_removed, &job);
-	if (r >= 0) /* D-Bus requires a subscription for signals; the private socket does not */
-		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Subscribe", NULL, NULL, NULL);
+		r = sd_bus_message_new_method_call(bus, &m, MANAGER, MANAGER_PATH, MANAGER_IFACE,
+						   "StartTransientUnit");
 	if (r >= 0)
-		r = call_start_scope(bus, unit, slice, pid, &reply, &error);
+		r = sd_bus_message_append(m, "ss", unit, "fail");
 	if (r >= 0)
-		r = sd_bus_message_read(reply, "o", &job.path);
+		r = append_properties(m, pid, terms, stop_ms);
 	if (r >= 0)
-		r = job_wait(bus, &job);
+		r = sd_bus_message_append(m, "a(sa(sv))", 0);
+	if (r >= 0)
+		r = manager_run_job(bus, m, &error);
 	if (r < 0)
 		log_err("systemd failed to create %s: %s; see: journalctl -b UNIT=%s", unit,
 			error.message ? error.message : strerror(-r), unit);
@@ -185,8 +166,7 @@ static int systemd_scope(const char *unit, const char *slice, pid_t pid)
 
 /* ---- With or without systemd ---- */
 
-/* Gets the actual cgroup of the process, relative to the mount point. */
-static int scope_of(pid_t pid, char *path, size_t size)
+int cgroup_of(pid_t pid, char *path, size_t size)
 {
 	char file[64], line[1024];
 	int err = -ENOENT;
@@ -206,7 +186,8 @@ static int scope_of(pid_t pid, char *path, size_t size)
 	return err;
 }
 
-int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t *id)
+int cgroup_scope(const char *name, pid_t pid, const struct cgroup_terms *terms, char *path, size_t size,
+		 uint64_t *id)
 {
 	char unit[128], dir[1200];
 	struct stat st;
@@ -219,11 +200,11 @@ int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t 
 	snprintf(unit, sizeof(unit), "%s", app_scope(name).name);
 	snprintf(path, size, CGROUP_SLICE "/%s", unit);
 	if (sd_booted() > 0) {
-		err = systemd_scope(unit, CGROUP_SLICE, pid);
+		err = systemd_scope(unit, pid, terms, terms->stop_ms);
 		if (err == 0)
-			err = scope_of(pid, path, size);
+			err = cgroup_of(pid, path, size);
 	} else {
-		err = make_scope(path, pid);
+		err = make_scope(path, pid, terms);
 	}
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
 	if (err == 0 && stat(dir, &st) < 0)
@@ -259,7 +240,7 @@ bool cgroup_is_fenced(const char *path)
 	return cgroup_shows(slice, "cgroup.freeze", "1") || cgroup_shows(scope, "cgroup.freeze", "1");
 }
 
-int cgroup_leave(const char *name)
+int cgroup_leave(const char *name, int stop_ms)
 {
 	char unit[128];
 
@@ -269,7 +250,7 @@ int cgroup_leave(const char *name)
 		 * directories in the background.
 		 */
 		snprintf(unit, sizeof(unit), "keeper-%s-%d", name, getpid());
-		return systemd_scope(app_scope(unit).name, "system.slice", getpid());
+		return systemd_scope(app_scope(unit).name, getpid(), NULL, stop_ms);
 	}
 	return cgroup_mount() ? join(".", getpid()) : -ENOENT;
 }

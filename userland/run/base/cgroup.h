@@ -11,10 +11,21 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "userland/run/base/cgroup_limits.h"
+
 #define CGROUP_SLICE "ssi.slice"
 
+struct cgroup_terms {
+	uint64_t limits[LIMITS];
+	int stop_ms;	       /* time that the application may need to stop; -1 for no limit */
+	bool supervisor_stops; /* at shutdown, systemd leaves the stop signal to the supervisor */
+};
+
 /* Moves `pid` into the scope of `name`. Returns 0, or -errno after printing an error. */
-int cgroup_scope(const char *name, pid_t pid, char *path, size_t size, uint64_t *id);
+int cgroup_scope(const char *name, pid_t pid, const struct cgroup_terms *terms, char *path, size_t size,
+		 uint64_t *id);
+/* Gets the cgroup of the process, relative to the mount point. Returns 0 or -errno. */
+int cgroup_of(pid_t pid, char *path, size_t size);
 /* Removes an empty scope. */
 void cgroup_remove(const char *path);
 /*
@@ -22,8 +33,11 @@ void cgroup_remove(const char *path);
  * namespace then answers no request.
  */
 bool cgroup_is_fenced(const char *path);
-/* Moves this process out of the caller's service or session, so that the application outlives it. */
-int cgroup_leave(const char *name);
+/*
+ * Moves this process out of the caller's service or session, so that the application outlives it. `stop_ms` is as
+ * in struct cgroup_terms.
+ */
+int cgroup_leave(const char *name, int stop_ms);
 /*
  * Returns the cgroup2 mount point, such as "/sys/fs/cgroup", and mounts it if necessary. Returns NULL if
  * cgroup2 is unavailable.

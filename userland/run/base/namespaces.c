@@ -37,7 +37,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/base/cgroup.h"
 
 #define HIGH_PIDS 1024 /* worker PIDs start this far below pid_max */
 
@@ -411,7 +410,7 @@ int space_open(struct space *s, const char *name, bool own_shm)
 		space_close(s);
 		return err;
 	}
-	err = cgroup_scope(name, s->init, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
+	err = cgroup_scope(name, s->init, &s->terms, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
 	s->is_set_up = false;
 	if (err == 0 && !cgroup_is_fenced(s->cgroup))
 		err = space_set_up(s);

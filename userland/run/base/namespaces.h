@@ -18,6 +18,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "userland/run/base/cgroup.h"
 #include "userland/run/base/loop.h"
 
 #define SPACE_FDS     6
@@ -33,6 +34,7 @@ struct space {
 	const char *hostname; /* NULL: the node's UTS namespace is used */
 	bool nested;	      /* the first process gets a nested PID namespace */
 	bool own_cgroups;     /* create a cgroup namespace */
+	struct cgroup_terms terms;
 
 	pid_t first; /* namespace PID of the first process; if it is nested, 0 until space_set_first() */
 	pid_t init;  /* host PID of PID 1; 0 if closed */

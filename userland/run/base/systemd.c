@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/base/systemd.h"
 
+#include <errno.h>
 #include <string.h>
 #include <systemd/sd-daemon.h>
 
 #include "userland/lib/util/cleanup.h"
 
 #define PRIVATE_ADDRESS "unix:path=/run/systemd/private"
+#define JOB_TIMEOUT_US	60000000 /* systemd may be busy booting or reloading units */
 #define ANSWER_US	15000000 /* systemd is slow to reply during shutdown */
 
 /* Prefers the private socket, which works even when dbus-daemon is not running. */
@@ -45,4 +47,50 @@ bool manager_stops(void)
 	       sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL,
 					  &state) >= 0 &&
 	       strcmp(state, "stopping") == 0;
+}
+
+struct job {
+	const char *path;
+	bool done;
+};
+
+static int job_removed(sd_bus_message *m, void *arg, sd_bus_error *error)
+{
+	struct job *job = arg;
+	const char *path = NULL;
+
+	(void)error;
+	if (sd_bus_message_is_signal(m, MANAGER_IFACE, "JobRemoved") &&
+	    sd_bus_message_read(m, "uo", NULL, &path) >= 0 && job->path && strcmp(path, job->path) == 0)
+		job->done = true;
+	return 0;
+}
+
+static int job_wait(sd_bus *bus, struct job *job)
+{
+	while (!job->done) {
+		int r = sd_bus_process(bus, NULL);
+
+		if (r == 0 && !job->done)
+			r = sd_bus_wait(bus, JOB_TIMEOUT_US) ?: -ETIMEDOUT;
+		if (r < 0)
+			return r;
+	}
+	return 0;
+}
+
+int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error)
+{
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
+	_cleanup_(sd_bus_slot_unrefp) sd_bus_slot *filter = NULL;
+	struct job job = {0};
+	int r = sd_bus_add_filter(bus, &filter, job_removed, &job);
+
+	if (r >= 0) /* D-Bus requires a subscription for signals; the private socket does not */
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Subscribe", NULL, NULL, NULL);
+	if (r >= 0)
+		r = sd_bus_call(bus, call, JOB_TIMEOUT_US, error, &reply);
+	if (r >= 0)
+		r = sd_bus_message_read(reply, "o", &job.path);
+	return r < 0 ? r : job_wait(bus, &job);
 }

@@ -12,6 +12,8 @@
 
 /* Returns 0 or -errno. The connection is completed by the first method call. */
 int manager_open(sd_bus **out);
+/* Makes a call that returns a job, and waits until the job has finished. Returns 0 or -errno. */
+int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error);
 /*
  * Returns true if the machine is shutting down, and false if it is not or the state is unknown. May block
  * for several seconds.

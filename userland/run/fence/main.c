@@ -139,7 +139,7 @@ static void on_signal(int sig)
 /* This has its own thread, because a busy systemd may take a minute. */
 static void *leave_netd(void *arg)
 {
-	if (cgroup_leave("fence") < 0)
+	if (cgroup_leave("fence", 0) < 0)
 		log_warn("cannot leave netd's cgroup, so whatever stops that cgroup also stops the fencing");
 	return NULL;
 }

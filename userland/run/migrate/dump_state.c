@@ -24,6 +24,7 @@
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/health.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/stdio/relay.h"
 
@@ -126,10 +127,12 @@ static int write_log(void)
 /* Writes the stdio pipes with their reference counts, and the supervisor's own state. */
 static int write_app(const uint64_t pipes[3], const int users[3])
 {
-	json_t *stdio = relay_export(migration.dir), *app;
+	json_t *stdio, *app;
 	char path[PATH_MAX + 16];
 	int err;
 
+	notify_drain();
+	stdio = relay_export(migration.dir);
 	if (!stdio)
 		return -EIO;
 	app = app_json(stdio, pipes, users);
@@ -137,7 +140,7 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;
 	json_decref(app);
-	return err ?: start_record_export(migration.dir) ?: write_log();
+	return err ?: start_record_export(migration.dir) ?: lifecycle_export(migration.dir) ?: write_log();
 }
 
 /* Returns the number of connections in the images, or -errno and sets `error` and possibly `remedy`. */

@@ -21,6 +21,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
 
@@ -31,6 +32,11 @@ static bool is_busy(void)
 	return migration.busy;
 }
 
+static bool has_images(void)
+{
+	return migration.dir[0];
+}
+
 static bool is_checkpoint(void)
 {
 	return migration.terms.checkpoint;
@@ -38,6 +44,7 @@ static bool is_checkpoint(void)
 
 const struct migration_hooks migrate_hooks = {
 	.is_busy = is_busy,
+	.has_images = has_images,
 	.is_checkpoint = is_checkpoint,
 	.is_returning = migrate_is_returning,
 	.ended = migrate_ended,
@@ -243,6 +250,7 @@ int migrate_take_dir(json_t *args)
 	if (being_removed(dir))
 		return -EBUSY;
 	snprintf(migration.dir, sizeof(migration.dir), "%s", dir);
+	limits_update();
 	return ckpt_dir_make(dir);
 }
 

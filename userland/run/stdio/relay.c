@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/run/base/history.h"
 #include "userland/run/base/logfile.h"
 
 #define TTY_RETRY_MS 500
@@ -370,6 +371,11 @@ void relay_stream_app(int fd)
 	relay_stream_open(fd);
 }
 
+void relay_attach(void)
+{
+	io.app_away = io.adopts = true;
+}
+
 bool relay_ends(void)
 {
 	return io.app_away && io.exiting;
@@ -410,6 +416,7 @@ void relay_prepare_user(void)
 	for (int i = 1; i < 3; i++) {
 		if (io.user == RELAY_LOG && io.chans[i].len) {
 			logfile_write(io.chans[i].buf, io.chans[i].len);
+			history_write(io.chans[i].buf, io.chans[i].len);
 			chan_clear(&io.chans[i]);
 		}
 		real[i].events = io.chans[i].len ? POLLOUT : 0;

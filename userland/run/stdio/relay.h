@@ -59,6 +59,8 @@ void relay_user_inodes(ino_t ino[3]);
 /* Connect the user side or the application side to the stream `fd`, and take ownership of it. */
 void relay_stream_user(int fd);
 void relay_stream_app(int fd);
+/* Takes the place of an earlier user of a remote application. The next stream continues at its offsets. */
+void relay_attach(void);
 /*
  * Call when the node of a remote application has failed. The output received so far is delivered, and then
  * `exited` is called.

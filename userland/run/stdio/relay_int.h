@@ -54,6 +54,7 @@ struct io {
 	int opath[3];	      /* O_PATH fds that pin the pipes without being a reader or writer */
 	enum relay_user user;
 	bool app_away, frozen;
+	bool adopts;	 /* see relay_attach() */
 	bool logged;	 /* output went to the log while the user was disconnected */
 	bool gap;	 /* the user has missed output, which went to the log or was lost in a migration */
 	int write_error; /* errno of a failed write to the user's stdout or stderr, or 0 */

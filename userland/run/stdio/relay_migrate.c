@@ -16,6 +16,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/run/base/history.h"
 
 void relay_leave(void)
 {
@@ -122,6 +123,7 @@ json_t *relay_export(const char *dir)
 	json_object_set_new(state, "gap", json_boolean(io.gap));
 	json_object_set_new(state, "signals", json_integer((json_int_t)io.signals.arrived));
 	json_object_set_new(state, "notes", relay_notes_export());
+	json_object_set_new(state, "history", history_export());
 	return state;
 }
 
@@ -274,6 +276,7 @@ int relay_import(const char *dir, json_t *state)
 	}
 	io.gap |= field_true(state, "gap");
 	io.logged = !home && field_true(state, "logged");
+	history_import(json_object_get(state, "history"));
 	relay_notes_import(json_object_get(state, "notes"));
 	if (!home) {
 		io.signals.arrived = (uint64_t)field_int(state, "signals");

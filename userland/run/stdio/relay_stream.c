@@ -127,7 +127,7 @@ static void put_hello(void)
 
 void relay_stream_greet(void)
 {
-	if (stream && !stream->greeted && !app_is_frozen())
+	if (stream && !stream->greeted && !io.adopts && !app_is_frozen())
 		put_hello();
 }
 
@@ -273,6 +273,10 @@ static int frame_hello(const char *data, size_t len)
 	if (len != sizeof(have) || stream->ready)
 		return -EPROTO;
 	memcpy(have, data, sizeof(have));
+	for (int i = 0; i < 3 && io.adopts; i++)
+		io.chans[i].base = be64toh(have[i]) - (to_stream(i) ? 0 : io.chans[i].len);
+	io.adopts = false;
+	relay_stream_greet();
 	/* The user resumes from its own offsets. The output produced in the meantime is in the log. */
 	for (int i = 1; i < 3 && io.logged; i++) {
 		if (to_stream(i) && be64toh(have[i]) < io.chans[i].base) {

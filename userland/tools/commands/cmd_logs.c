@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl logs: print the output of a detached application. --follow continues across migrations. */
+/* netctl logs: print the output of a service or a detached application. --follow continues across migrations. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 
+#define LINES_MAX	 100000
 #define POLL_MS		 500
 #define MAX_FAILED_POLLS 40 /* unanswered polls to tolerate during a migration or netd restart */
 
@@ -27,6 +28,11 @@ static void print_lines(json_t *lines, size_t from)
 
 static void report_exit(struct netctl *c, json_t *result)
 {
+	json_t *missing = json_object_get(json_array_get(result, 0), "missing");
+
+	for (size_t i = 0; i < json_array_size(missing); i++)
+		fprintf(stderr, "netctl: any output from %s is missing, because that node is not up\n",
+			json_string_value(json_array_get(missing, i)));
 	if (!strcmp(state_of(result), "ended"))
 		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0],
 			field_string(json_array_get(result, 0), "node"));
@@ -113,19 +119,24 @@ static json_t *fetch_log(json_t *args)
 static int follow(struct netctl *c, json_t *result, size_t shown)
 {
 	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
-	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *next;
+	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *next, *cursor;
 	json_t *lines = json_object_get(json_array_get(result, 0), "lines");
 	int silent = 0;
 
 	print_new(c, lines, json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
 	while (strcmp(state_of(result), "ended") && silent < MAX_FAILED_POLLS) {
 		nanosleep(&pause, NULL);
+		cursor = json_object_get(json_array_get(result, 0), "cursor");
+		if (cursor) /* a service: netd returns only the new lines */
+			json_object_update_new(args,
+					       json_pack("{sO si}", "after", cursor, "lines", LINES_MAX));
 		next = fetch_log(args);
 		silent = next ? 0 : silent + 1;
 		if (!next)
 			continue;
 		lines = json_object_get(json_array_get(next, 0), "lines");
-		print_new(c, lines, first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
+		print_new(c, lines,
+			  cursor ? 0 : first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
 		json_decref(result);
 		result = next;
 	}
@@ -162,7 +173,7 @@ static int run_logs(struct netctl *c)
 
 const struct netctl_command cmd_logs = {
 	.name = "logs",
-	.summary = "print the output of a detached application",
+	.summary = "print the output of a service or detached application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
 	.options = {{"lines", "N", VALUE_NUMBER, NULL, "print only the last N lines"},
 		    {"follow", NULL, VALUE_NONE, NULL, "keep printing new output, also after a migration"}},

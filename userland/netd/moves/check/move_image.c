@@ -78,6 +78,8 @@ static const char *missing_feature(json_t *hello, json_t *answer)
 		return "run a container image that a newer release has started";
 	if (json_object_get(hello, "hostname") && !field_true(answer, "hostnames"))
 		return "keep the host name that --hostname has set";
+	if (json_object_get(hello, "settings") && !field_true(answer, "settings"))
+		return "apply this application's limits, process attributes or start and stop options";
 	return NULL;
 }
 

@@ -9,12 +9,12 @@
  * starts only once those directories exist, which gives time to migrate the application to the node that
  * has them (start_at_data.c). If $SSI_IMAGE_WORKDIR is set, CMD runs in an image's root.
  * As PID 1 of an image's nested namespace, ssi-init becomes CMD instead of forking it.
+ * Further instructions are described in app/init_protocol.h.
  * ssi-init may be migrated too, so it is small, statically linked and keeps no
  * file open except /dev/null.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
@@ -34,23 +34,8 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
-
-#define MAX_GROUPS 1024
-
-static int become_user(const char *uid, const char *gid, char *groups)
-{
-	static gid_t list[MAX_GROUPS];
-	char *part, *rest = groups;
-	size_t n = 0;
-
-	if (strcmp(uid, "-") == 0)
-		return 0;
-	while ((part = strsep(&rest, ",")) && n < MAX_GROUPS)
-		list[n++] = (gid_t)strtoul(part, NULL, 10);
-	if (setgroups(n, list) < 0 || setgid((gid_t)strtoul(gid, NULL, 10)) < 0)
-		return -1;
-	return setuid((uid_t)strtoul(uid, NULL, 10));
-}
+#include "userland/run/init/daemon.h"
+#include "userland/run/init/prepare.h"
 
 static bool dirs_exist(char *dirs)
 {
@@ -100,10 +85,7 @@ static void __attribute__((noreturn)) exec_as_user(char **argv)
 {
 	int err;
 
-	if (become_user(argv[1], argv[2], argv[3]) < 0) {
-		fprintf(stderr, "ssi-run: error: cannot switch to UID %s: %s\n", argv[1], strerror(errno));
-		_exit(125);
-	}
+	prepare_program(argv[1], argv[2], argv[3]);
 	execvp(argv[4], argv + 4);
 	err = errno;
 	fprintf(stderr, "ssi-run: error: cannot run '%s': %s; %s\n", argv[4], strerror(err),
@@ -245,16 +227,19 @@ static bool join_namespaces(pid_t cmd)
 }
 
 /* If *joins is set, CRIU is also our child, and its exit means that CMD has been restored. */
-static void reap(pid_t cmd, bool *joins)
+static void reap(pid_t *cmd, bool *joins)
 {
 	int status;
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
-		if (pid == cmd)
+		if (pid == *cmd && !daemon_follow(cmd, status))
 			exit_with_status(status);
 		else if (*joins)
-			*joins = !join_namespaces(cmd);
+			*joins = !join_namespaces(*cmd);
+	/* Another process has reaped the daemon, or there never was one. */
+	if (pid < 0 && daemon_is_expected())
+		_exit(0);
 }
 
 static void release_stdio_and_cwd(void)
@@ -271,6 +256,7 @@ static void release_stdio_and_cwd(void)
 
 int main(int argc, char **argv)
 {
+	const struct timespec pid_file_poll = {.tv_nsec = 20000000};
 	bool joins = argc == 2;
 	sigset_t all;
 	pid_t cmd;
@@ -294,10 +280,12 @@ int main(int argc, char **argv)
 		exec_command(argv);
 	release_stdio_and_cwd();
 	for (;;) {
-		sig = sigwaitinfo(&all, NULL);
+		sig = cmd ? sigwaitinfo(&all, NULL) : sigtimedwait(&all, NULL, &pid_file_poll);
 		if (sig == SIGCHLD)
-			reap(cmd, &joins);
-		else if (sig > 0)
+			reap(&cmd, &joins);
+		else if (sig > 0 && cmd)
 			kill(cmd, sig);
+		if (!cmd)
+			cmd = daemon_find();
 	}
 }

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Unit files, environment files, the command lines of units, and the values of the options that they become. */
+#include <assert.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/run/app/settings.h"
+#include "userland/run/unit/syntax.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_assignments(char *text, size_t size)
+{
+	_fclose_ FILE *file = fmemopen(text, size + 1, "r");
+	json_auto_t *found = json_object();
+	const char *key;
+	json_t *value;
+
+	syntax_read_assignments(file, found);
+	json_object_foreach(found, key, value) assert(*key && json_string_length(value) < size);
+}
+
+/* A shell that removes the quotes gets the word back, and sees no special character outside them. */
+static void try_quoting(const char *text)
+{
+	json_auto_t *words = json_pack("[s]", text);
+	_free_ char *literal = syntax_shell_command(words, false),
+		    *expanded = syntax_shell_command(words, true);
+	bool quoted = false;
+
+	for (const char *at = literal; *at; at++) {
+		if (*at == '\'')
+			quoted = !quoted;
+		else if (!quoted && *at == '\\')
+			assert(*++at == *text++);
+		else
+			assert(*at == *text++ && (quoted || !strchr(" \t\n\"$`;&|<>()*?[#~", *at)));
+	}
+	assert(!quoted && (!words || !*text) && expanded);
+}
+
+/* A value is either stored or refused. */
+static void try_settings(const char *text)
+{
+	json_auto_t *settings = json_object();
+	const char *name;
+	bool has_value;
+
+	for (size_t i = 0; (name = setting_name(i, &has_value)); i++) {
+		const char *valid = setting_parse(settings, name, text);
+
+		assert(!valid != !json_object_get(settings, name));
+	}
+	settings_conflict(settings, true);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	_free_ char *text = strndup((const char *)data, size);
+
+	try_assignments(text, strlen(text));
+	try_quoting(text);
+	try_settings(text);
+	return 0;
+}

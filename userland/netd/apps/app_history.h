@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* `netctl logs` for services: merges the output that all nodes have recorded (lib/proto/history_file.h). */
+#ifndef SSI_APP_HISTORY_H
+#define SSI_APP_HISTORY_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct ctl_request;
+struct netd;
+
+/* Returns true if `name` is a service or one of its instances. */
+bool app_history_exists(struct netd *n, const char *name);
+/*
+ * Replies with {"lines","state","cursor","missing"}. "missing" lists the nodes that did not contribute. `after` is
+ * NULL, or the "cursor" of an earlier reply, whose lines are then left out.
+ */
+void app_history_answer(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
+			json_t *after);
+int app_history_start(struct netd *n);
+
+#endif

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "node_files.h"
+
+#include <glob.h>
+
+#include "userland/lib/proto/history_file.h"
+#include "userland/lib/proto/unit.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/service_table.h"
+
+#define UNSETTLED_MS 1000
+#define RETRY_MS     30000
+#define DESCRIBE_MS  60000
+
+static struct {
+	struct netd *netd; /* NULL after node_files_stop() */
+	struct later *due;
+	struct child *blocker;
+	json_t *blocked; /* {UNIT: true} of the last run of the blocker; NULL if unknown */
+} files;
+
+/* ---- following the table ---- */
+
+static void update(void *arg);
+
+static void update_in(uint64_t ms)
+{
+	later_cancel(&files.due);
+	if (files.netd)
+		files.due = later_call(files.netd->loop, ms, update, NULL);
+}
+
+static bool is_member(struct netd *n)
+{
+	return member_status(n->member) != MEMBER_IDLE;
+}
+
+static void remove_unused_logs(struct netd *n)
+{
+	_cleanup_(globfree) glob_t found = {0};
+	char name[APP_NAME_MAX];
+
+	glob(HISTORY_DIR "/*.log{,.1}", GLOB_BRACE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		const char *file = basename(found.gl_pathv[i]), *end = strrchr(file, '.');
+
+		end = strchr(file, '@') ?: end[1] == '1' ? end - strlen(".log") : end;
+		snprintf(name, sizeof(name), "%.*s", (int)(end - file), file);
+		if (!is_member(n) || !service_find(&n->sets, name))
+			unlink(found.gl_pathv[i]);
+	}
+}
+
+static json_t *wanted_units(struct netd *n)
+{
+	json_t *units = json_object();
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		json_auto_t *definition = service_is_definition(obj) ? service_definition(obj) : NULL;
+		const char *unit = field_string(json_object_get(definition, "unit"), "name");
+
+		if (unit && is_member(n))
+			json_object_set_new(units, unit, json_true());
+	}
+	return units;
+}
+
+static void on_blocked(void *arg, const struct spawn_result *result)
+{
+	files.blocker = NULL;
+	if (!result || result->failure)
+		json_decref(take_ptr(files.blocked));
+	update_in(files.blocked ? 0 : RETRY_MS);
+}
+
+static bool is_any_blocked(void)
+{
+	_cleanup_(globfree) glob_t found = {0};
+
+	return glob(UNIT_BLOCK_FILES, 0, NULL, &found) == 0;
+}
+
+static void block_units(struct netd *n)
+{
+	json_auto_t *units = wanted_units(n);
+	_free_ char **argv = must(calloc(json_object_size(units) + 3, sizeof(*argv)));
+	const char *unit;
+	json_t *value;
+	size_t argc = 0;
+
+	if (json_equal(units, files.blocked) ||
+	    (!json_object_size(units) && !files.blocked && !is_any_blocked()))
+		return;
+	argv[argc++] = "ssi-run";
+	argv[argc++] = UNIT_BLOCK_OPTION;
+	json_object_foreach(units, unit, value) argv[argc++] = (char *)unit;
+	json_decref(files.blocked);
+	files.blocked = json_incref(units);
+	if (spawn(n->loop, &(struct spawn){.argv = argv, .done = on_blocked}, &files.blocker) < 0)
+		on_blocked(NULL, NULL);
+}
+
+/* The table of a node that has not caught up may lack a service. */
+static void update(void *arg)
+{
+	struct netd *n = files.netd;
+
+	files.due = NULL;
+	if (is_member(n) && (!apps_settled(n) || member_status(n->member) != MEMBER_LIVE)) {
+		update_in(UNSETTLED_MS);
+	} else if (!files.blocker) {
+		remove_unused_logs(n);
+		block_units(n);
+	}
+}
+
+static void on_changed(void *arg, const struct kddm_object *obj)
+{
+	if (service_is_definition(obj))
+		update_in(0);
+}
+
+static void on_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	on_changed(arg, obj);
+}
+
+static void on_reset(void *arg)
+{
+	update_in(0);
+}
+
+/* ---- unit-describe ---- */
+
+static void on_described(void *call, const struct spawn_result *result)
+{
+	json_t *description = result && !result->failure ? json_loads(result->output, 0, NULL) : NULL;
+
+	if (files.netd)
+		peer_call_answer(call, description
+					       ?: answer_error("see `journalctl -u netd` on that node",
+							       "ssi-run cannot read the unit"));
+	else
+		json_decref(description);
+}
+
+static void peer_describe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct spawn describe = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
+							  (char *)field_text(request, "unit"), NULL},
+				       .output = SPAWN_CAPTURE,
+				       .limit_ms = DESCRIBE_MS,
+				       .done = on_described,
+				       .arg = call};
+
+	if (spawn(((struct netd *)arg)->loop, &describe, NULL) < 0)
+		on_described(call, NULL);
+}
+
+static void on_descriptions(void *request, json_t *answers)
+{
+	json_t *result = json_array(), *answer;
+	const char *node;
+
+	json_object_foreach(answers, node, answer)
+		json_array_append_new(result, json_pack("{ss sO}", "node", node, "description", answer));
+	ctl_ok(request, result);
+}
+
+static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+
+	datapath_ask(n->datapath, field_true(args, "all") ? 0 : member_self(n->member), "unit-describe", args,
+		     DESCRIBE_MS, on_descriptions, r);
+}
+
+int node_files_start(struct netd *n)
+{
+	static const struct kddm_linker linker = {
+		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
+
+	files.netd = n;
+	update_in(0);
+	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
+	return peer_handle(n->peers, "unit-describe", peer_describe, n)
+		       ?: kddm_link(n->sets.services, &linker, n);
+}
+
+void node_files_stop(void)
+{
+	files.netd = NULL;
+	later_cancel(&files.due);
+	spawn_abandon(&files.blocker);
+	json_decref(take_ptr(files.blocked));
+}

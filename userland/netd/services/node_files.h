@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Keeps this node's files in line with the declared services: their packaged units are blocked, and the logs of
+ * deleted services are removed. Each node does that itself, so one that was down or has joined later catches up.
+ */
+#ifndef SSI_NODE_FILES_H
+#define SSI_NODE_FILES_H
+
+struct netd;
+
+/* Also registers the command `unit-describe`. */
+int node_files_start(struct netd *n);
+void node_files_stop(void);
+
+#endif

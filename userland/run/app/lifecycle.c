@@ -1,0 +1,327 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/lifecycle.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/app/app_image.h"
+#include "userland/run/app/hooks.h"
+#include "userland/run/app/run.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/base/history.h"
+#include "userland/run/base/systemd.h"
+
+#define STAGE_FILE "stage"
+#define START_MS   90000 /* as in systemd */
+#define STOP_MS	   5000
+#define RETRY_MS   100
+#define FENCED_MS  10000
+#define EXTEND	   "EXTEND_TIMEOUT_USEC="
+
+/* The values are stored in the images. In the stages that end with _DUE, the commands have not begun yet. */
+enum stage { STAGE_UP, STAGE_STARTING, STAGE_POST_DUE, STAGE_POST, STAGE_STOP_DUE, STAGE_STOPPING };
+
+static void advance(struct timer *t);
+static void on_timeout(struct timer *t);
+
+static struct timer retry = {.fn = advance}, timeout = {.fn = on_timeout};
+static enum stage stage;
+static pid_t daemon_pid; /* of a forking daemon, once it is known */
+static struct supervisor_request reload_request;
+
+/* ---- Options ---- */
+
+static bool has(const char *option)
+{
+	return json_object_get(run.opts.settings, option);
+}
+
+static int number_or(const char *option, int otherwise)
+{
+	return has(option) ? (int)field_int(run.opts.settings, option) : otherwise;
+}
+
+static bool is_notify(void)
+{
+	return field_equals(run.opts.settings, "type", "notify");
+}
+
+bool lifecycle_is_forking(void)
+{
+	return field_equals(run.opts.settings, "type", "forking");
+}
+
+bool lifecycle_needs_notify(void)
+{
+	return is_notify() || lifecycle_is_forking() || has("pre") || has("post");
+}
+
+bool lifecycle_has_stop(void)
+{
+	return has("stop") || has("stop-signal") || has("stop-timeout");
+}
+
+int lifecycle_stop_ms(void)
+{
+	return number_or("stop-timeout", STOP_MS);
+}
+
+pid_t lifecycle_main_pid(void)
+{
+	return run.space.nested ? 1 : daemon_pid ?: MAIN_PID;
+}
+
+/* ---- Start and stop ---- */
+
+bool lifecycle_is_starting(void)
+{
+	return stage == STAGE_STARTING || stage == STAGE_POST_DUE || stage == STAGE_POST;
+}
+
+/* A command cannot run while the application is frozen or CRIU works on it. */
+static bool is_available(void)
+{
+	return run.state == RUN_RUNNING && !run.migration->is_busy() && !cgroup_is_fenced(run.space.cgroup);
+}
+
+static void fail_start(const char *why)
+{
+	run_say("error: %s failed to start: %s", run.opts.name, why);
+	run.refused = true;
+	lifecycle_stop();
+}
+
+static void on_post_done(const char *failure)
+{
+	if (stage != STAGE_POST)
+		return;
+	if (failure) {
+		fail_start(failure);
+		return;
+	}
+	stage = STAGE_UP;
+	loop_timer(&timeout, -1);
+}
+
+static void send_stop_signal(const char *failure)
+{
+	if (failure && run.state == RUN_RUNNING && run.space.init > 0)
+		run_say("warning: %s", failure);
+	loop_timer(&timeout, lifecycle_stop_ms());
+	app_signal_program(number_or("stop-signal", app_image_signal(SIGTERM)), false);
+}
+
+static void advance(struct timer *t)
+{
+	(void)t;
+	if ((stage != STAGE_POST_DUE && stage != STAGE_STOP_DUE) || run.state == RUN_MOVED)
+		return;
+	if (!is_available()) {
+		loop_timer(&retry, RETRY_MS);
+	} else if (stage == STAGE_POST_DUE) {
+		stage = STAGE_POST;
+		hooks_run("post", lifecycle_main_pid(), on_post_done);
+	} else {
+		stage = STAGE_STOPPING;
+		loop_timer(&timeout, lifecycle_stop_ms());
+		hooks_run("stop", lifecycle_main_pid(), send_stop_signal);
+	}
+}
+
+/* Time during which the application could not run does not count. */
+static void on_timeout(struct timer *t)
+{
+	if (run.state == RUN_MOVED || run.state == RUN_EXITED)
+		return;
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] ||
+	    (stage != STAGE_STOPPING && cgroup_is_fenced(run.space.cgroup))) {
+		loop_timer(t, STOP_MS);
+	} else if (stage == STAGE_STOPPING && hooks_running()) {
+		hooks_cancel("the command of --stop did not finish within --stop-timeout");
+	} else if (stage == STAGE_STOPPING) {
+		app_signal_program(SIGKILL, false);
+	} else if (stage == STAGE_UP) {
+		hooks_cancel("its command did not finish within --start-timeout");
+	} else if (lifecycle_is_starting()) {
+		fail_start("it was not ready in time; see its output, or raise --start-timeout");
+	}
+}
+
+static void enter_stage(enum stage next)
+{
+	stage = next;
+	if (lifecycle_is_starting())
+		loop_timer(&timeout, number_or("start-timeout", START_MS));
+	else
+		loop_timer(&timeout, stage == STAGE_STOPPING ? lifecycle_stop_ms() : -1);
+	advance(NULL);
+}
+
+void lifecycle_begin(void)
+{
+	history_note("started on %s", run.here);
+	enter_stage(lifecycle_needs_notify() ? STAGE_STARTING : STAGE_UP);
+}
+
+/* The last nodes of a cluster that is shut down lose the quorum, and their applications never run again. */
+static void kill_if_stuck(struct timer *t)
+{
+	if (stage != STAGE_STOP_DUE && stage != STAGE_STOPPING)
+		return;
+	loop_timer(t, FENCED_MS);
+	if (!cgroup_is_fenced(run.space.cgroup) || !manager_stops())
+		return;
+	run_say("%s is killed, because this machine is shutting down and has no lease", run.opts.name);
+	app_signal_program(SIGKILL, false);
+}
+
+/* As in systemd, the commands of --stop run only for a program that has started. */
+void lifecycle_stop(void)
+{
+	static struct timer stuck = {.fn = kill_if_stuck};
+
+	if (stage == STAGE_STOP_DUE || stage == STAGE_STOPPING)
+		return;
+	loop_timer(&stuck, FENCED_MS);
+	if (stage != STAGE_STARTING && has("stop")) {
+		enter_stage(STAGE_STOP_DUE);
+		return;
+	}
+	enter_stage(STAGE_STOPPING);
+	hooks_cancel("the application is being stopped");
+	send_stop_signal(NULL);
+}
+
+static void extend_timeout(long long us)
+{
+	if (timeout.at_ms && us / 1000 > timeout.at_ms - loop_now_ms())
+		loop_timer(&timeout, us / 1000 < INT_MAX ? (int)(us / 1000) : INT_MAX);
+}
+
+void lifecycle_notified(const char *line)
+{
+	bool from_init = !strncmp(line, INIT_STARTED, strlen(INIT_STARTED));
+
+	if (from_init && lifecycle_is_forking() && atoi(line + strlen(INIT_STARTED)) > ROOT_PID)
+		daemon_pid = atoi(line + strlen(INIT_STARTED));
+	if (!strncmp(line, EXTEND, strlen(EXTEND)) && is_notify())
+		extend_timeout(atoll(line + strlen(EXTEND)));
+	if (stage == STAGE_STARTING && (is_notify() ? !strcmp(line, "READY=1") : from_init))
+		enter_stage(STAGE_POST_DUE);
+}
+
+int lifecycle_ended(int status)
+{
+	bool unready = stage == STAGE_STARTING && !status && run.state == RUN_RUNNING &&
+		       (is_notify() || lifecycle_is_forking());
+
+	stage = STAGE_STOPPING;
+	loop_timer(&timeout, -1);
+	if (hooks_running() && strcmp(hooks_running(), "stop"))
+		hooks_cancel("the application has exited");
+	if (unready)
+		run_say("error: %s exited before it was ready; check its output and --type", run.opts.name);
+	return unready ? RUN_EXIT << 8 : status;
+}
+
+/* ---- Reload ---- */
+
+/* Without a handler, SIGHUP would terminate the program or have no effect. */
+static bool handles_hangup(void)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+	pid_t pid = space_host_pid(pids, lifecycle_main_pid());
+	_procfs_ struct procfs status = procfs_open(pid ?: -1, "status");
+	unsigned long long caught = 0, blocked = 0;
+
+	while (procfs_next_line(&status)) {
+		sscanf(status.line, "SigBlk: %llx", &blocked);
+		sscanf(status.line, "SigCgt: %llx", &caught);
+	}
+	return (caught | blocked) >> (SIGHUP - 1) & 1;
+}
+
+static void on_reload_done(const char *failure)
+{
+	if (stage == STAGE_UP)
+		loop_timer(&timeout, -1);
+	if (failure) {
+		supervisor_error(reload_request, "see `netctl logs`", "cannot reload %s: %s", run.opts.name,
+				 failure);
+		return;
+	}
+	if (has("reload-signal") || !has("reload"))
+		app_signal_program(number_or("reload-signal", SIGHUP), false);
+	history_note("reloaded");
+	supervisor_ok(reload_request, NULL);
+}
+
+void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
+{
+	(void)args;
+	(void)fd;
+	if (stage != STAGE_UP || !is_available() || hooks_running()) {
+		supervisor_error(rq, "try again",
+				 "%s is being started, stopped, reloaded or migrated, or is frozen",
+				 run.opts.name);
+	} else if (!has("reload") && !has("reload-signal") && !handles_hangup()) {
+		supervisor_error(rq, "restart it instead, or give it --reload or --reload-signal",
+				 "%s has no reload command and does not handle SIGHUP", run.opts.name);
+	} else {
+		reload_request = rq;
+		loop_timer(&timeout, number_or("start-timeout", START_MS));
+		hooks_run("reload", lifecycle_main_pid(), on_reload_done);
+	}
+}
+
+/* ---- Migration ---- */
+
+bool lifecycle_refuses(struct supervisor_request rq, const char *op)
+{
+	char text[96];
+
+	if (!hooks_running() ||
+	    (strcmp(op, "round") && strcmp(op, "ready") && strcmp(op, "still") && strcmp(op, "dump")))
+		return false;
+	snprintf(text, sizeof(text), "the command of --%s is running", hooks_running());
+	supervisor_refuse(rq, SUPERVISOR_CALLED, "try again when it has finished", text);
+	return true;
+}
+
+int lifecycle_export(const char *dir)
+{
+	char path[PATH_MAX + 16];
+	json_t *state;
+	int err;
+
+	if (stage == STAGE_UP && !daemon_pid)
+		return 0;
+	state = json_pack("{si si}", "stage", stage, "daemon", daemon_pid);
+	snprintf(path, sizeof(path), "%s/" STAGE_FILE, dir);
+	err = json_dump_file(state, path, JSON_COMPACT) < 0 ? -EIO : 0;
+	json_decref(state);
+	return err;
+}
+
+void lifecycle_import(const char *dir, bool from_checkpoint)
+{
+	char path[PATH_MAX + 16];
+	json_int_t saved;
+	json_t *state;
+
+	snprintf(path, sizeof(path), "%s/" STAGE_FILE, dir);
+	state = json_load_file(path, 0, NULL);
+	saved = field_int(state, "stage");
+	daemon_pid = (pid_t)field_int(state, "daemon");
+	json_decref(state);
+	history_note(from_checkpoint ? "restored on %s" : "migrated to %s", run.here);
+	enter_stage(saved < 0 || saved > (from_checkpoint ? STAGE_POST_DUE : STAGE_STOPPING)
+			    ? STAGE_UP
+			    : (enum stage)saved);
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The stages of a running application, as a service manager has them: it starts until it is ready and the
+ * commands of --post have run, can then be reloaded, and is stopped within a timeout. The stage migrates with
+ * the application. ssi-init runs the commands of --pre and follows a forking daemon (init_protocol.h).
+ */
+#ifndef SSI_RUN_LIFECYCLE_H
+#define SSI_RUN_LIFECYCLE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "userland/run/app/control.h"
+
+bool lifecycle_is_forking(void);
+/* Returns true if the start is reported through $NOTIFY_SOCKET. */
+bool lifecycle_needs_notify(void);
+/* Returns true if an option says how to stop the application. */
+bool lifecycle_has_stop(void);
+/* Returns the value of --stop-timeout, or -1 if there is no limit. */
+int lifecycle_stop_ms(void);
+
+void lifecycle_begin(void);
+bool lifecycle_is_starting(void);
+/* Returns the main process's PID as the application sees it. */
+pid_t lifecycle_main_pid(void);
+/* Handles one line of an sd_notify message. */
+void lifecycle_notified(const char *line);
+/* Runs --stop, sends the stop signal, and kills the application. Each step has its own timeout. Repeats are ignored. */
+void lifecycle_stop(void);
+/* Call when the application has exited. Returns the wait status to report. */
+int lifecycle_ended(int status);
+
+/* The `reload` request. */
+void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd);
+/* Refuses a request that would freeze the application together with a running command, and returns true. */
+bool lifecycle_refuses(struct supervisor_request rq, const char *op);
+
+/* Transfer the stage through the image directory. lifecycle_export() returns 0 or -errno. */
+int lifecycle_export(const char *dir);
+void lifecycle_import(const char *dir, bool from_checkpoint);
+
+#endif

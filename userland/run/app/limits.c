@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/limits.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/app/run.h"
+#include "userland/run/base/cgroup.h"
+
+#define CRIU_MEMORY (256 << 20)
+#define CRIU_TASKS  256
+
+/* A shell script may be between systemd and this process. */
+static bool is_run_by_unit(void)
+{
+	pid_t started = atoi(getenv("SYSTEMD_EXEC_PID") ?: "0");
+
+	return started && (started == getpid() || started == getppid());
+}
+
+void limits_inherit(void)
+{
+	char own[PATH_MAX / 2], dir[PATH_MAX];
+
+	if (!is_run_by_unit() || !cgroup_mount() || cgroup_of(getpid(), own, sizeof(own)) < 0)
+		return;
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), own);
+	run.opts.unit_limits = json_object();
+	for (enum limit i = 0; i < LIMITS; i++) {
+		uint64_t value = limit_in_effect(dir, i);
+
+		if (value != LIMIT_NONE)
+			json_object_set_new(run.opts.unit_limits, limit_names[i].option,
+					    json_integer((json_int_t)value));
+	}
+}
+
+static json_t *option_of(enum limit limit)
+{
+	return json_object_get(run.opts.settings, limit_names[limit].option);
+}
+
+void limits_get(uint64_t limits[LIMITS])
+{
+	for (enum limit i = 0; i < LIMITS; i++) {
+		json_t *value = option_of(i) ?: json_object_get(run.opts.unit_limits, limit_names[i].option);
+
+		limits[i] = value ? (uint64_t)json_integer_value(value) : LIMIT_NONE;
+	}
+}
+
+/* The images of a pre-copy iteration and of the final dump can each be as large as the memory. */
+static uint64_t raised(enum limit limit, uint64_t value)
+{
+	switch (limit) {
+	case LIMIT_MEMORY_MAX:
+		return value < LIMIT_NONE / 4 ? 3 * value + CRIU_MEMORY : LIMIT_NONE;
+	case LIMIT_MEMORY_HIGH:
+	case LIMIT_CPU_MAX: /* throttling would prolong the downtime */
+		return LIMIT_NONE;
+	case LIMIT_TASKS_MAX:
+		return value + CRIU_TASKS < LIMIT_TASKS_HIGHEST ? value + CRIU_TASKS : LIMIT_NONE;
+	default:
+		return value;
+	}
+}
+
+static void report_failure(enum limit limit, int err)
+{
+	const struct limit_names *names = &limit_names[limit];
+
+	run_say("%s: this node cannot enforce %s%s%s for %s: %s; enable the cgroup2 %s controller",
+		option_of(limit) ? "error" : "warning", option_of(limit) ? "--" : "",
+		option_of(limit) ? names->option : names->setting, option_of(limit) ? "" : "=", run.opts.name,
+		err == -ENOENT ? "its cgroup lacks the controller" : strerror(-err), names->controller);
+}
+
+int limits_update(void)
+{
+	static struct {
+		pid_t init; /* identifies the namespaces, which get a new cgroup */
+		bool raised;
+	} written;
+	bool raise = run.migration->has_images(), is_new = written.init != run.space.init;
+	uint64_t limits[LIMITS];
+	char dir[PATH_MAX];
+
+	if (!*run.space.cgroup || (!is_new && written.raised == raise))
+		return 0;
+	written.init = run.space.init;
+	written.raised = raise;
+	limits_get(limits);
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
+	for (enum limit i = 0; i < LIMITS; i++) {
+		int err = limits[i] == LIMIT_NONE
+				  ? 0
+				  : limit_write(dir, i, raise ? raised(i, limits[i]) : limits[i]);
+
+		if (err < 0 && is_new)
+			report_failure(i, err);
+		if (err < 0 && option_of(i))
+			return err;
+	}
+	return 0;
+}

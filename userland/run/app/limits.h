@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The application's limits on memory, CPU time and tasks. They come from the options, or else from the systemd
+ * unit that runs ssi-run, whose cgroup the application leaves.
+ */
+#ifndef SSI_RUN_LIMITS_H
+#define SSI_RUN_LIMITS_H
+
+#include "userland/run/base/cgroup_limits.h"
+
+/* If systemd started this process for a service, sets run.opts.unit_limits from that unit and its slices. */
+void limits_inherit(void);
+/* Gets the limits for a new cgroup. */
+void limits_get(uint64_t limits[LIMITS]);
+/*
+ * Brings the application's cgroup up to date. CRIU runs in that cgroup, which is also charged for the images, so
+ * the limits are raised while a migration or checkpoint has images. Returns 0, or -errno after printing an
+ * error if an option cannot be enforced.
+ */
+int limits_update(void);
+
+#endif

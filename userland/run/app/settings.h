@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The options of ssi-run that correspond to the settings of a systemd service: limits, process attributes and
+ * the commands that start, reload and stop the program.
+ *
+ * They form one JSON object, whose keys are the names of the options, so that the hello, a checkpoint and a
+ * restart pass them on as a whole. Sizes are in bytes, durations in milliseconds and --cpu-max in microseconds
+ * per second; -1 means no limit. An option that can be repeated has an array.
+ */
+#ifndef SSI_RUN_SETTINGS_H
+#define SSI_RUN_SETTINGS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+/* The names of the resource limits in --ulimit, indexed by their numbers. */
+extern const char *const ulimit_names[];
+/* The names of the capabilities, indexed by their numbers and terminated by NULL. */
+extern const char *const capability_names[];
+
+/* Returns the name of option number `index`, or NULL after the last one. */
+const char *setting_name(size_t index, bool *has_value);
+/* Adds one option to `settings`. Returns NULL, or a description of the valid values. */
+const char *setting_parse(json_t *settings, const char *name, const char *value);
+/* Returns the reason why the options do not fit together, or NULL. The text is valid until the next call. */
+const char *settings_conflict(json_t *settings, bool image);
+
+#endif

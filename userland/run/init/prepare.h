@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The last steps of the process that becomes the program. */
+#ifndef SSI_INIT_PREPARE_H
+#define SSI_INIT_PREPARE_H
+
+/* Runs the commands of --pre and switches to the user. Exits after printing an error if a step fails. */
+void prepare_program(const char *uid, const char *gid, char *groups);
+
+#endif

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* What a unit needs to be the same on all nodes: its user and groups, its programs and its configuration. */
+#ifndef SSI_RUN_UNIT_FACTS_H
+#define SSI_RUN_UNIT_FACTS_H
+
+#include <jansson.h>
+
+/* Returns an object such as {"user redis":"UID 101, GID 103","file /etc/a":"SHA-256 0a1b"}, without missing things. */
+json_t *unit_facts(json_t *properties, json_t *files);
+
+#endif

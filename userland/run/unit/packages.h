@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* What the units of common Debian packages do not say. Each result may be NULL. */
+#ifndef SSI_RUN_UNIT_PACKAGES_H
+#define SSI_RUN_UNIT_PACKAGES_H
+
+/* Returns the data directory, as the package's configuration sets it. */
+char *packaged_data(const char *unit);
+/* Returns the directory with the configuration. */
+char *packaged_configuration(const char *unit);
+/* Returns the server, if the unit starts it through a script. */
+char *packaged_program(const char *unit);
+
+/* Returns the user to which the program switches. Unlike the other results, the caller must not free it. */
+const char *packaged_user(const char *unit);
+
+#endif

@@ -1,0 +1,459 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/unit/translate.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <grp.h>
+#include <pwd.h>
+#include <signal.h>
+#include <sys/resource.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/app/init_protocol.h"
+#include "userland/run/app/settings.h"
+#include "userland/run/base/cgroup_limits.h"
+#include "userland/run/unit/packages.h"
+#include "userland/run/unit/properties.h"
+#include "userland/run/unit/syntax.h"
+
+#define TIMEOUT_MAX_S (20 * 86400)
+
+struct translation {
+	json_t *unit; /* its properties */
+	json_t *keys; /* the settings that have not been applied yet */
+	json_t *options, *command, *env, *notes;
+};
+
+/* Marks the setting as applied, and returns true if the unit has it. */
+static bool take(struct translation *t, const char *key)
+{
+	return json_object_del(t->keys, key) == 0;
+}
+
+static void take_all(struct translation *t, const char *const *keys)
+{
+	while (*keys)
+		take(t, *keys++);
+}
+
+#define TAKE(t, ...) take_all(t, (const char *const[]){__VA_ARGS__, NULL})
+
+#define add_option(t, name, ...)                                          \
+	(json_array_append_new((t)->options, json_sprintf("--%s", name)), \
+	 json_array_append_new((t)->options, json_sprintf(__VA_ARGS__)))
+
+static const char *text_at(json_t *array, size_t i)
+{
+	return json_string_value(json_array_get(array, i));
+}
+
+/* Appends a word to the text in *list, which the caller frees. */
+static void join(char **list, const char *separator, const char *word, const char *suffix)
+{
+	_free_ char *old = take_ptr(*list);
+
+	if (asprintf(list, "%s%s%s%s", old ?: "", old ? separator : "", word, suffix) < 0)
+		abort();
+}
+
+/* ---- User and environment ---- */
+
+static void add_user(struct translation *t)
+{
+	const char *user = field_text(t->unit, "User"), *group = field_text(t->unit, "Group"), *name;
+	json_int_t capabilities = field_int(t->unit, "AmbientCapabilities");
+	_free_ char *groups = NULL, *names = NULL;
+
+	TAKE(t, "User", "Group", "SupplementaryGroups", "AmbientCapabilities", "NoNewPrivileges");
+	if (*user || *group)
+		add_option(t, "user", "%s%s%s", *user ? user : "root", *group ? ":" : "", group);
+	for (size_t i = 0; (name = text_at(json_object_get(t->unit, "SupplementaryGroups"), i)); i++)
+		join(&groups, ",", name, "");
+	if (groups)
+		add_option(t, "groups", "%s", groups);
+	for (int i = 0; capability_names[i]; i++)
+		if (capabilities >> i & 1)
+			join(&names, ",", capability_names[i], "");
+	if (names)
+		add_option(t, "capabilities", "%s", names);
+	if (field_true(t->unit, "NoNewPrivileges"))
+		json_array_append_new(t->options, json_string("--no-new-privileges"));
+}
+
+/* Returns the path of a required file that cannot be used, or NULL. */
+static const char *add_environment(struct translation *t)
+{
+	json_t *files = json_object_get(t->unit, "EnvironmentFiles"), *value;
+	const char *text, *name;
+	int optional;
+
+	TAKE(t, "Environment", "EnvironmentFile");
+	for (size_t i = 0; (text = text_at(json_object_get(t->unit, "Environment"), i)); i++)
+		json_object_setn_new(t->env, text, strcspn(text, "="), json_string(strchr(text, '=') + 1));
+	for (size_t i = 0; json_unpack(json_array_get(files, i), "[s b]", &text, &optional) == 0; i++) {
+		_fclose_ FILE *file = fopen(text, "re");
+
+		if (!file && !optional)
+			return text;
+		if (!file)
+			continue;
+		syntax_read_assignments(file, t->env);
+		json_object_foreach(t->env, name, value) if (!json_is_string(value)) return text;
+		json_array_append_new(t->notes,
+				      json_sprintf("%s is read now; after a change, add the service again",
+						   text));
+	}
+	return NULL;
+}
+
+/* ---- Directories ---- */
+
+static void add_directories(struct translation *t, const char *key, const char *base, const char *variable)
+{
+	_free_ char *all = NULL;
+	const char *name;
+	char mode[48];
+
+	snprintf(mode, sizeof(mode), "%sMode", key);
+	TAKE(t, key, mode);
+	for (size_t i = 0; (name = text_at(json_object_get(t->unit, key), i)); i++) {
+		join(&all, ":", base, name);
+		if (!strcmp(key, "StateDirectory"))
+			add_option(t, "data", "%s%s", base, name);
+		else if (strcmp(key, "ConfigurationDirectory")) /* the package has created that one */
+			add_option(t, "directory", "%s%s:%o", base, name, (int)field_int(t->unit, mode));
+	}
+	if (all)
+		json_object_set_new(t->env, variable, json_string(all));
+}
+
+static void add_places(struct translation *t)
+{
+	const char *workdir = field_text(t->unit, "WorkingDirectory");
+	_free_ char *data = packaged_data(field_text(t->unit, "Id"));
+
+	add_directories(t, "RuntimeDirectory", "/run/", "RUNTIME_DIRECTORY");
+	add_directories(t, "CacheDirectory", "/var/cache/", "CACHE_DIRECTORY");
+	add_directories(t, "LogsDirectory", "/var/log/", "LOGS_DIRECTORY");
+	add_directories(t, "ConfigurationDirectory", "/etc/", "CONFIGURATION_DIRECTORY");
+	add_directories(t, "StateDirectory", "/var/lib/", "STATE_DIRECTORY");
+	if (data && !json_array_size(json_object_get(t->unit, "StateDirectory")))
+		add_option(t, "data", "%s", data);
+	workdir += *workdir == '!'; /* the directory may be missing */
+	if (*workdir == '/' && take(t, "WorkingDirectory"))
+		add_option(t, "workdir", "%s", workdir);
+}
+
+/* ---- Limits and attributes ---- */
+
+static void lower_limits(json_t *unit, uint64_t limits[LIMITS])
+{
+	for (enum limit i = 0; i < LIMITS; i++) {
+		json_t *value = json_object_get(unit, limit_names[i].property);
+
+		if (value && (uint64_t)json_integer_value(value) < limits[i])
+			limits[i] = (uint64_t)json_integer_value(value);
+	}
+}
+
+/* The application cannot join the slice, because all applications are fenced together in ssi.slice. */
+static void add_slice_limits(const char *name, uint64_t limits[LIMITS])
+{
+	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(name) : NULL;
+
+	if (!slice)
+		return;
+	json_object_del(slice, limit_names[LIMIT_CPU_WEIGHT].property);
+	lower_limits(slice, limits);
+	add_slice_limits(field_text(slice, "Slice"), limits);
+}
+
+static void add_limits(struct translation *t)
+{
+	uint64_t limits[LIMITS];
+
+	for (enum limit i = 0; i < LIMITS; i++) {
+		limits[i] = LIMIT_NONE;
+		if (!take(t, limit_names[i].setting)) /* systemd's default for tasks depends on the node */
+			json_object_del(t->unit, limit_names[i].property);
+	}
+	lower_limits(t->unit, limits);
+	add_slice_limits(field_text(t->unit, "Slice"), limits);
+	if (take(t, "Slice"))
+		json_array_append_new(t->notes, json_sprintf("the limits of %s apply to this service alone",
+							     field_text(t->unit, "Slice")));
+	for (enum limit i = 0; i < LIMITS; i++) {
+		if (limits[i] == LIMIT_NONE)
+			continue;
+		if (i == LIMIT_CPU_MAX)
+			add_option(t, limit_names[i].option, "%g%%", (double)limits[i] / 1e4);
+		else if (i <= LIMIT_SWAP_MAX)
+			add_option(t, limit_names[i].option, "%lluK", (unsigned long long)limits[i] >> 10);
+		else
+			add_option(t, limit_names[i].option, "%llu", (unsigned long long)limits[i]);
+	}
+}
+
+static void add_attributes(struct translation *t)
+{
+	for (int i = 0; i < RLIM_NLIMITS; i++) {
+		char key[32], soft[40];
+
+		snprintf(key, sizeof(key), "Limit%s", ulimit_names[i]);
+		for (char *c = key + strlen("Limit"); *c; c++)
+			*c = (char)toupper(*c);
+		snprintf(soft, sizeof(soft), "%sSoft", key);
+		if (take(t, key))
+			add_option(t, "ulimit", "%s=%lld:%lld", ulimit_names[i], field_int(t->unit, soft),
+				   field_int(t->unit, key));
+	}
+	if (take(t, "UMask"))
+		add_option(t, "umask", "%03o", (int)field_int(t->unit, "UMask"));
+	if (take(t, "Nice"))
+		add_option(t, "nice", "%lld", field_int(t->unit, "Nice"));
+	if (take(t, "OOMScoreAdjust"))
+		add_option(t, "oom-score-adj", "%lld", field_int(t->unit, "OOMScoreAdjust"));
+}
+
+/* ---- Commands; each is [path, argv, flags, ...] ---- */
+
+static bool has_flag(json_t *exec, const char *flag)
+{
+	json_auto_t *flags = json_pack("{sO}", "flags", json_array_get(exec, 2));
+
+	return field_contains(flags, "flags", flag);
+}
+
+static bool runs_as_root(json_t *exec)
+{
+	return has_flag(exec, "privileged") || has_flag(exec, "no-setuid");
+}
+
+static json_t *words_of(json_t *exec)
+{
+	json_t *words = json_copy(json_array_get(exec, 1));
+
+	json_array_set(words, 0, json_array_get(exec, 0));
+	return words;
+}
+
+/* `prefix` precedes the program. The caller frees the text. */
+static char *shell_command(struct translation *t, json_t *exec, const char *prefix)
+{
+	json_auto_t *words = words_of(exec);
+	bool expand = !has_flag(exec, "no-env-expand"), splits = false;
+	_free_ char *command = syntax_shell_command(words, expand);
+	const char *word, *name;
+	char *text;
+
+	for (size_t i = 0; expand && (word = text_at(words, i)); i++) {
+		name = syntax_split_variable(word);
+		splits |= name && strcmp(name, "MAINPID");
+		if (name && strpbrk(field_text(t->env, name), "\"'\\"))
+			json_array_append_new(
+				t->notes,
+				json_sprintf("quotes in the value of %s are passed on literally", word));
+	}
+	if (asprintf(&text, "%s%s%s%s", splits ? "set -f; " : "", prefix, command,
+		     has_flag(exec, "ignore-failure") && !*prefix ? " || :" : "") < 0)
+		abort();
+	return text;
+}
+
+static void add_commands(struct translation *t, const char *key, const char *option)
+{
+	char property[32];
+	json_t *exec;
+	size_t i;
+
+	take(t, key);
+	snprintf(property, sizeof(property), "%sEx", key);
+	json_array_foreach(json_object_get(t->unit, property), i, exec)
+	{
+		_free_ char *command = shell_command(t, exec, "");
+		bool as_root = runs_as_root(exec) || field_true(t->unit, "PermissionsStartOnly");
+
+		add_option(t, option, "%.*s%s", as_root, &(char){INIT_AS_ROOT}, command);
+	}
+}
+
+static void add_main_command(struct translation *t, json_t *exec)
+{
+	bool ignores = field_equals(t->unit, "Type", "forking") && has_flag(exec, "ignore-failure");
+	_free_ char *command = shell_command(t, exec, ignores ? "" : "exec ");
+
+	t->command = ignores || strchr(command, '$') ? json_pack("[s s s]", "/bin/sh", "-c", command)
+						     : words_of(exec);
+}
+
+static void add_timeout(struct translation *t, const char *property, const char *option)
+{
+	uint64_t ms = (uint64_t)field_int(t->unit, property) / 1000;
+
+	if (!ms || ms / 1000 > TIMEOUT_MAX_S)
+		add_option(t, option, "infinity");
+	else if (ms % 1000)
+		add_option(t, option, "%dms", ms < 100 ? 100 : (int)ms);
+	else
+		add_option(t, option, "%ds", (int)(ms / 1000));
+}
+
+static void add_signal(struct translation *t, const char *property, const char *option)
+{
+	int sig = (int)field_int(t->unit, property);
+
+	if (sigabbrev_np(sig))
+		add_option(t, option, "%s", sigabbrev_np(sig));
+	else
+		add_option(t, option, "%d", sig);
+}
+
+static void add_lifecycle(struct translation *t)
+{
+	const char *type = field_text(t->unit, "Type");
+
+	TAKE(t, "Type", "ExecStart", "PIDFile", "NotifyAccess", "PermissionsStartOnly", "TimeoutSec",
+	     "TimeoutStartSec", "TimeoutStopSec", "ReloadSignal");
+	if (!strncmp(type, "notify", strlen("notify")) || !strcmp(type, "forking"))
+		add_option(t, "type", "%.*s", (int)strcspn(type, "-"), type);
+	if (!strcmp(type, "forking") && *field_text(t->unit, "PIDFile"))
+		add_option(t, "pid-file", "%s", field_text(t->unit, "PIDFile"));
+	add_main_command(t, json_array_get(json_object_get(t->unit, "ExecStartEx"), 0));
+	add_commands(t, "ExecStartPre", "pre");
+	add_commands(t, "ExecStartPost", "post");
+	add_commands(t, "ExecReload", "reload");
+	add_commands(t, "ExecStop", "stop");
+	if (!strcmp(type, "notify-reload"))
+		add_signal(t, "ReloadSignal", "reload-signal");
+	if (take(t, "KillSignal"))
+		add_signal(t, "KillSignal", "stop-signal");
+	add_timeout(t, "TimeoutStartUSec", "start-timeout");
+	add_timeout(t, "TimeoutStopUSec", "stop-timeout");
+}
+
+/* ---- What remains ---- */
+
+/* Returns true if every service behaves as this setting demands. All nodes have reached their boot targets. */
+static bool holds_anyway(const char *key, const char *value)
+{
+	static const char *const settings[] = {"Description=*",		 "Documentation=*",
+					       "KillMode=mixed",	 "Restart=always",
+					       "Restart=on-*",		 "StandardInput=null",
+					       "StandardOutput=journal", "StandardError=journal",
+					       "*Accounting=*"};
+	_free_ char *setting = NULL;
+
+	join(&setting, "", key, "=");
+	join(&setting, "", value, "");
+	for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++)
+		if (fnmatch(settings[i], setting, 0) == 0)
+			return true;
+	return (!strcmp(key, "After") || !strcmp(key, "Wants")) && strstr(value, ".target") &&
+	       !strstr(value, ".service") && !strstr(value, ".mount");
+}
+
+static void note_the_rest(struct translation *t)
+{
+	_free_ char *list = NULL;
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(t->keys, key, value)
+	{
+		if (!holds_anyway(key, json_string_value(value) ?: ""))
+			join(&list, " ", key, "=");
+	}
+	if (list)
+		json_array_append_new(t->notes, json_sprintf("these settings are not applied: %s", list));
+}
+
+static json_t *refusal(const char *error, const char *remedy)
+{
+	return json_pack("{ss ss}", "error", error, "remedy", remedy);
+}
+
+static json_t *refuse_command(json_t *unit)
+{
+	json_t *all = json_object_get(unit, "ExecStartEx"), *exec = json_array_get(all, 0);
+	const char *path = text_at(exec, 0) ?: "", *first = text_at(json_array_get(exec, 1), 0) ?: "";
+
+	if (field_equals(unit, "Type", "oneshot") || json_array_size(all) != 1)
+		return refusal("the unit does not keep a program running",
+			       "name the unit that does, such as postgresql@17-main");
+	if (!strcmp(basename(path), "ssi-run"))
+		return refusal("a drop-in already runs the unit under ssi-run",
+			       "stop the unit, delete that drop-in, and run systemctl daemon-reload");
+	if (strcmp(basename(path), basename(first)) ||
+	    (runs_as_root(exec) && (*field_text(unit, "User") || *field_text(unit, "Group"))))
+		return refusal("ExecStart= has the prefix @, or + or ! together with User=",
+			       "add a drop-in without that prefix");
+	return NULL;
+}
+
+/* Refuses a unit whose program would not work without a setting that cannot be applied. */
+static json_t *refuse(json_t *unit)
+{
+	const char *id = field_text(unit, "Id"), *trigger;
+
+	if (field_equals(unit, "LoadState", "not-found"))
+		return refusal("the unit is not installed", "install its package");
+	if (!field_equals(unit, "LoadState", "loaded"))
+		return refusal("the unit is masked or invalid",
+			       "see systemctl status, and unmask or correct it");
+	if (field_equals(unit, "Type", "dbus") ||
+	    fnmatch("@(netd.*|netssi-*|systemd-*|dbus*)", id, FNM_EXTMATCH) == 0)
+		return refusal("this system service must stay on its node",
+			       "choose a service that can run on any node");
+	for (size_t i = 0; (trigger = text_at(json_object_get(unit, "TriggeredBy"), i)); i++)
+		if (strstr(trigger, ".socket"))
+			return refusal(
+				"the unit uses socket activation",
+				"disable and stop its .socket unit if the program can open its own sockets");
+	if (field_true(unit, "DynamicUser"))
+		return refusal("the unit has a dynamic user, which exists only on one node",
+			       "create a user on all nodes, and add a drop-in with User= and DynamicUser=no");
+	if (*field_text(unit, "RootDirectory") || *field_text(unit, "RootImage"))
+		return refusal("the unit has its own root directory", "run the program with --image");
+	return refuse_command(unit);
+}
+
+static json_t *state_directory(json_t *unit)
+{
+	const struct passwd *user = getpwnam(field_text(unit, "User"));
+	const struct group *group = getgrnam(field_text(unit, "Group"));
+
+	if (!json_array_size(json_object_get(unit, "StateDirectory")))
+		return NULL;
+	return json_pack("{sI sI sI}", "uid",
+			 user ? (json_int_t)user->pw_uid : atoll(field_text(unit, "User")), "gid",
+			 (json_int_t)(group  ? group->gr_gid
+				      : user ? user->pw_gid
+					     : 0),
+			 "mode", field_int(unit, "StateDirectoryMode"));
+}
+
+json_t *unit_translate(json_t *properties, json_t *keys)
+{
+	json_auto_t *options = json_array(), *env = json_object(), *notes = json_array();
+	struct translation t = {properties, keys, options, NULL, env, notes};
+	json_t *refused = refuse(properties);
+	const char *file = refused ? NULL : add_environment(&t);
+
+	if (refused)
+		return refused;
+	if (file)
+		return json_pack("{so ss}", "error",
+				 json_sprintf("%s is missing or is not valid UTF-8", file), "remedy",
+				 "correct the file");
+	add_option(&t, "replaces", "%s", field_text(properties, "Id"));
+	add_user(&t);
+	add_places(&t);
+	add_limits(&t);
+	add_attributes(&t);
+	add_lifecycle(&t);
+	note_the_rest(&t);
+	return json_pack("{s{ss sO so sO} sO so*}", "unit", "name", field_text(properties, "Id"), "options",
+			 options, "command", t.command, "env", env, "notes", notes, "state",
+			 state_directory(properties));
+}

@@ -48,7 +48,7 @@ for node in n1 n2; do
 done
 assert_eq "$(on n1 systemctl is-active netssi-drain)" active
 assert_eq "$(on n2 sh -c 'systemctl is-enabled netssi-drain; systemctl is-active netssi-drain' || :)" "disabled
-inactive"
+active"
 on n2 netctl migrate redis-server n2
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running" 20
 

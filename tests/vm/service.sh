@@ -19,13 +19,18 @@ done
 active() { on n1 systemctl is-active "$1" | has '^active$'; }
 on n1 sh -c 'mkdir -p /etc/systemd/system/redis-server.service.d
 	netctl unit redis-server >/etc/systemd/system/redis-server.service.d/netssi.conf
+	printf "[Slice]\nTasksMax=40\n" >/etc/systemd/system/small.slice
+	printf "[Service]\nMemoryMax=100M\nSlice=small.slice\n" >/etc/systemd/system/redis-server.service.d/limits.conf
 	systemctl daemon-reload'
+limits() { on "$1" sh -c 'cd /sys/fs/cgroup/ssi.slice/ssi-redis-server.scope && cat memory.max pids.max' | xargs; }
+has_limits() { [ "$(limits "$1")" = "$((100 << 20)) 40" ]; }
 step "start the service"
 on n1 systemctl start redis-server || fail "$(on n1 journalctl -u redis-server -n 20 --no-pager)"
 wait_for "an answer" 20 answers
 cli set kept one
 assert active redis-server
 assert_eq "$(on n1 stat -c %U /run/redis /run/redis/redis-server.pid | uniq)" redis "the owner of the runtime directory"
+assert has_limits n1
 
 step "freeze and thaw the service"
 on n2 netctl freeze redis-server
@@ -38,6 +43,7 @@ step "systemctl on the home node still controls the service after a migration"
 on n3 netctl migrate redis-server n2
 assert active redis-server
 assert_eq "$(cli get kept)" one
+wait_for "the limits of the unit and its slice on n2" 10 has_limits n2
 on n1 systemctl restart redis-server
 wait_for "an answer" 20 answers
 assert_eq "$(get n3 apps '.[0].node')" n2 "the node with the data directory"
@@ -50,7 +56,6 @@ step "stopping netssi-drain.service migrates the node's applications away"
 on n1 systemctl start redis-server
 wait_for "an answer" 20 answers
 on n3 netctl migrate redis-server n1
-on n1 systemctl start netssi-drain
 on n1 systemctl stop netssi-drain
 wait_get n2 apps '.[0].state' running
 [ "$(get n2 apps '.[0].node')" != n1 ] || fail "the service is still on n1"

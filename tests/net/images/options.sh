@@ -33,7 +33,7 @@ assert_eq "$(run --job --image $IMAGES:busybox cat /www/index.html)" hello
 
 step "bad input gets an error with a remedy"
 fails_with 125 "no user or group 'nobody'; use --user" run --image $IMAGES:busybox --user nobody
-fails_with 125 "--env requires --image" run --env A=1 true
+fails_with 125 "--pull requires --image" run --pull never true
 fails_with 125 "not an image reference" run --image 'two words'
 fails_with 125 "cannot import $IMAGES:absent" run --image $IMAGES:absent
 assert_fails 1 grep -F '\"' "$TMP/err"

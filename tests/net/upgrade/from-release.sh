@@ -157,6 +157,9 @@ fi
 step "services can be used as soon as all nodes are upgraded"
 on n1 netctl service add idle -- sleep 1d
 
+step "new applications get the new ssi-init"
+assert_eq "$(on n1 ssi-run --pre 'echo before' true)" before
+
 step "the released version's checkpoint and Raft log remain usable"
 on n1 netctl set lease_ms 20000 # on a busy machine, a netd restart may outlast the default lease
 on n2 netctl restart /share/before

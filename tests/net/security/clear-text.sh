@@ -32,7 +32,7 @@ import json, os, socket, struct, sys, time
 cluster = sys.argv[1]
 def hello(**fields):
     text = json.dumps(dict({"v": 1, "cluster": cluster, "purpose": "peer", "raft_id": sys.argv[2], "address": "10.77.0.2:7946",
-                            "node": 2}, **fields)).encode()
+                            "node": 2, "shares": True}, **fields)).encode()
     return struct.pack("<I", len(text)) + text
 def frame(type, payload=b"", version=1, pad=0, length=None):
     length = len(payload) if length is None else length

@@ -83,9 +83,14 @@ enum rules_verdict constraints_check(struct netd *n, const char *app, const stru
 
 	objects_app(&n->sets, app, NULL, &own);
 	for (; obj && !rival; obj = kddm_next(n->sets.apps, obj)) {
+		char name[APP_NAME_MAX];
+
 		object_read(obj, &v, sizeof(v));
-		rival = obj != own && !strcmp(v.rules.apart, rules->apart) &&
-			occupies(n, obj, &v, node, entry ?: UINT64_MAX);
+		if (obj == own || strcmp(v.rules.apart, rules->apart) != 0)
+			continue;
+		objects_name(obj, name);
+		/* One entry can have both claims. The lower name then wins. */
+		rival = occupies(n, obj, &v, node, entry ? entry - (strcmp(name, app) > 0) : UINT64_MAX);
 	}
 	return app_rules_check(rules, occasion, member_name(n->member, node), rival);
 }

@@ -74,8 +74,10 @@ static json_t *build_description(struct supervisor *k)
 			json_object_set(desc, fields[i], json_object_get(hello, fields[i]));
 	json_array_foreach(json_object_get(hello, "flags"), i, flag)
 	{
-		if (strcmp(json_string_value(flag) ?: "", "standby") &&
-		    strcmp(json_string_value(flag) ?: "", "detached"))
+		const char *name = json_string_value(flag) ?: "";
+
+		/* A restored application belongs to no service, so its supervisor must restart it. */
+		if (strcmp(name, "standby") && strcmp(name, "detached") && strcmp(name, "service"))
 			json_array_append(flags, flag);
 	}
 	json_array_append_new(flags, json_string("detached"));
@@ -142,7 +144,6 @@ static bool on_app_running(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
 
-	(void)answer;
 	freeze_watch_set_kind(c->pause, FREEZE_NONE);
 	c->frozen_ms = frozen_ms(c);
 	return true;
@@ -248,9 +249,6 @@ static bool notify_origin(void *arg)
 
 static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
 {
-	(void)arg;
-	(void)status;
-	(void)error;
 	return STEP_CONTINUES;
 }
 
@@ -269,7 +267,6 @@ static bool discard(void *arg)
 /* A lost connection is not an error: the supervisor may have exited with the application. */
 static enum step_failure on_discard_failed(void *arg, int status, json_t *error)
 {
-	(void)arg;
 	return status == -ETIMEDOUT || error ? STEP_FAILS : STEP_CONTINUES;
 }
 
@@ -280,7 +277,6 @@ static bool discarded(void *arg, json_t *answer)
 	struct supervisor *k = checkpoint_supervisor(c);
 	char text[sizeof(c->images) + 64];
 
-	(void)answer;
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (supervisor_state(k) == SUPERVISOR_MOVED)

@@ -85,7 +85,7 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	struct fastpath_sockets n;
 
 	err = err ?: ckpt_threads_save(pids, o->dir) ?: home_names_save(pids, o->streams, o->home, data, o->dir);
-	err = err ?: (o->old_target ? 0 : socket_state_prepare(o->dir));
+	err = err ?: socket_state_prepare(o->dir);
 	if (err < 0)
 		return err;
 	ckpt_options_prepare();
@@ -197,7 +197,7 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	n = count_fast_sockets(o, pids, error)
 		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
-	err = err ?: ckpt_tasks_save(pids, o->dir, o->old_target, error) ?: save_extra_state(o, all, pipes, error);
+	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
 	if (err < 0)

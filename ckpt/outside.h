@@ -34,7 +34,6 @@ struct ckpt_outside {
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
 	bool relays_pending;  /* dump: ssi-streams can do that for localhost clients */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
-	bool old_target;      /* dump: the target ignores the state of ckpt/sockets/state.h */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
 	/*

@@ -163,7 +163,6 @@ static int check_init_alive(struct ckpt_job *j)
 
 static int exit_at_once(void *arg)
 {
-	(void)arg;
 	return 0;
 }
 

@@ -116,7 +116,6 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 			 .mode = st->st_mode,
 			 .linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1};
 
-	(void)at;
 	if (type == FTW_NS) /* removed since readdir() */
 		return 0;
 	/* An empty file has no page that a mapping could write. */
@@ -562,8 +561,6 @@ static int prune(const char *path, const struct stat *st, int type, struct FTW *
 	const char *name = relative_path(path);
 	struct seen *s = list_find(walk.list, name);
 
-	(void)type;
-	(void)at;
 	if (s && s->mode == (st->st_mode & S_IFMT))
 		s->there = 1;
 	else if (strcmp(name, ".") != 0)

@@ -50,35 +50,6 @@ void check_tasks(struct check *c)
 	check_refuse(c, c->root, -1, "", reason, NEEDS_BPF);
 }
 
-/* Names state that a target of an earlier release would drop and that protects data, or returns NULL. */
-static const char *protection_in(const struct tasks *all)
-{
-	if (all->undos)
-		return "SEM_UNDO adjustments";
-	for (size_t i = 0; i < all->ranges; i++) {
-		if (all->range[i].flags & (RANGE_POSIX_LOCK | RANGE_FLOCK))
-			return "locks on mapped files";
-		if (all->range[i].flags & RANGE_SEALED || all->range[i].pkey)
-			return "memory seals or protection keys";
-	}
-	for (size_t i = 0; i < all->threads; i++)
-		if (all->thread[i].value[ATTR_MDWE] != TASK_UNKNOWN && all->thread[i].value[ATTR_MDWE])
-			return "PR_SET_MDWE protection";
-	return NULL;
-}
-
-static int refuse_old_target(const struct tasks *all, char error[CKPT_ERROR_MAX])
-{
-	const char *protection = protection_in(all);
-
-	if (protection)
-		snprintf(error, CKPT_ERROR_MAX,
-			 "the target runs an earlier release, which would lose the program's %s; upgrade "
-			 "that node first",
-			 protection);
-	return protection ? -EPERM : 0;
-}
-
 /* ---- CPUs and NUMA nodes ---- */
 
 /*
@@ -138,9 +109,8 @@ json_t *ckpt_tasks_placement(const pid_t *pids)
 	}
 	for (size_t i = 0; i < all.ranges; i++)
 		nodes |= all.range[i].policy_nodes;
-	return json_pack("{ss* sb so so}", "protection", protection_in(&all), "unix_peers",
-			 has_unix_peers(pids), "cpus", numbers_in(cpus, TASK_CPU_WORDS), "nodes",
-			 numbers_in(&nodes, 1));
+	return json_pack("{sb so so}", "unix_peers", has_unix_peers(pids), "cpus",
+			 numbers_in(cpus, TASK_CPU_WORDS), "nodes", numbers_in(&nodes, 1));
 }
 
 /* ---- saving ---- */
@@ -197,14 +167,14 @@ static int write_tasks(const struct tasks *all, const char *images, char error[C
 	return -ENOSPC;
 }
 
-int ckpt_tasks_save(const pid_t *pids, const char *images, bool old_target, char error[CKPT_ERROR_MAX])
+int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
 {
 	_tasks_ all = {0};
 	int err = read_tasks(&all, pids);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, UNREADABLE ": %s", strerror(-err));
-	err = err ?: refuse_late(pids, &all, error) ?: (old_target ? refuse_old_target(&all, error) : 0);
+	err = err ?: refuse_late(pids, &all, error);
 	if (err)
 		return err;
 	forget_default_affinity(&all);

@@ -14,13 +14,12 @@ void ckpt_tasks_prepare(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
 void check_tasks(struct check *c);
 /*
- * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. An
- * optional "protection" names state that must not migrate to a target of an earlier release.
- * "unix_peers" is true if they have UNIX connections or listeners, whose credentials such a target loses.
+ * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected.
+ * "unix_peers" is true if they have UNIX connections or listeners, whose credentials release 0.2 loses.
  */
 json_t *ckpt_tasks_placement(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
-int ckpt_tasks_save(const pid_t *pids, const char *images, bool old_target, char error[CKPT_ERROR_MAX]);
+int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
 int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX]);
 

@@ -275,7 +275,6 @@ static const struct apps_events apps_events = {
 
 static void close_walk(uv_handle_t *h, void *arg)
 {
-	(void)arg;
 	if (!uv_is_closing(h))
 		uv_close(h, NULL);
 }
@@ -331,7 +330,6 @@ static void on_ready_wait(uv_timer_t *t)
 
 static void noop_work(uv_work_t *req)
 {
-	(void)req;
 }
 
 /*

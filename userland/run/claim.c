@@ -158,8 +158,6 @@ static void netd_event(struct watch *w, short revents)
 	json_t *answer;
 	int r = 0;
 
-	(void)w;
-	(void)revents;
 	while (n > 0 && line.fd >= 0 && (r = jsonline_next(&line, &answer)) > 0) {
 		handle_reply(answer);
 		json_decref(answer);

@@ -66,7 +66,6 @@ static int64_t stop_by_ms; /* deadline for stopping ourselves after SIGTSTP, or 
 
 static void stop_late(struct timer *t)
 {
-	(void)t;
 }
 
 static struct timer stopper = {.fn = stop_late};
@@ -138,7 +137,6 @@ static void signal_event(struct watch *w, short revents)
 {
 	struct signalfd_siginfo si;
 
-	(void)revents;
 	while (read(w->fd, &si, sizeof(si)) == sizeof(si))
 		take_signal((int)si.ssi_signo);
 }
@@ -203,7 +201,6 @@ static void relay_lost(bool spoke)
 
 static void on_stream_retry(struct timer *t)
 {
-	(void)t;
 	attach_again();
 	if (relay_user_lost() || relay_app_lost())
 		relay_lost(true);
@@ -211,7 +208,6 @@ static void on_stream_retry(struct timer *t)
 
 static void on_stdio_timeout(struct timer *t)
 {
-	(void)t;
 	run_end(0);
 }
 
@@ -248,7 +244,6 @@ static const struct relay_events relay_events = {
 
 static void prepare(void *arg)
 {
-	(void)arg;
 	relay_prepare();
 	limits_update();
 	update_stdio_timers();

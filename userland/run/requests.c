@@ -107,8 +107,6 @@ static json_t *run_hello(const char *name)
 
 static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
-	(void)fd;
 	if (node_setup() < 0) /* not earlier, because the name might have been taken */
 		supervisor_error(rq, "see the supervisor's messages", "cannot prepare this node");
 	else if (app_prepare() < 0)
@@ -124,7 +122,6 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	const char *node = field_string(args, "node");
 	int err;
 
-	(void)fd;
 	if (run.state == RUN_RUNNING) {
 		supervisor_ok(rq, json_pack("{si}", "pid", run.pid));
 		return;
@@ -172,7 +169,6 @@ static void op_say(struct supervisor_request rq, json_t *args, int fd)
 {
 	const char *text = field_string(args, "text");
 
-	(void)fd;
 	if (text)
 		run_say("%s", text);
 	supervisor_ok(rq, NULL);
@@ -182,7 +178,6 @@ static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_int_t weight = field_int(args, "weight");
 
-	(void)fd;
 	if (weight >= 0 && weight <= OPTS_WEIGHT_MAX)
 		run.opts.weight = (int)weight;
 	supervisor_ok(rq, json_pack("{si}", "weight", run.opts.weight));
@@ -192,7 +187,6 @@ static void op_rules(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_t *rules = json_object_get(args, "rules");
 
-	(void)fd;
 	if (json_is_object(rules)) {
 		json_decref(run.opts.rules);
 		run.opts.rules = json_incref(rules);
@@ -202,7 +196,6 @@ static void op_rules(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)fd;
 	if (run.state == RUN_RUNNING && !run.refused) {
 		run_say("error: %s", field_string(args, "text") ?: "netd refused a port");
 		run.refused = true;
@@ -213,8 +206,6 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
-	(void)fd;
 	if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held()) {
 		supervisor_error(rq, "try again", "the application is not running at the moment");
 		return;
@@ -229,7 +220,6 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_int_t sig = field_int(args, "sig");
 
-	(void)fd;
 	if (sig < 1 || sig > 64)
 		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
 				 (long long)sig);
@@ -250,7 +240,6 @@ static void op_logs(struct supervisor_request rq, json_t *args, int fd)
 	json_t *lines = json_object_get(args, "lines");
 	json_int_t max = json_is_integer(lines) ? json_integer_value(lines) : LOGS_LINES;
 
-	(void)fd;
 	if (!*logfile_path())
 		supervisor_error(
 			rq, "start it with --detach, or read the output of its ssi-run",
@@ -264,7 +253,6 @@ static void op_lost(struct supervisor_request rq, json_t *args, int fd)
 {
 	const char *text = field_string(args, "text");
 
-	(void)fd;
 	if (run.state != RUN_MOVED) {
 		supervisor_error(rq, NULL, "the application runs on this node");
 		return;
@@ -279,7 +267,6 @@ static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 	const char *text = field_string(args, "text");
 	const char *node = field_string(args, "node");
 
-	(void)fd;
 	if (run.state != RUN_MOVED) {
 		supervisor_error(rq, NULL,
 				 "the application has not been migrated to another node; its state is %s",
@@ -308,8 +295,6 @@ static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_undrain(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
-	(void)fd;
 	run.drained = false;
 	supervisor_ok(rq, NULL);
 }

@@ -26,7 +26,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -35,6 +34,7 @@
 #include "userland/lib/proto/layer_path.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/remove_tree.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/util/fnv.h"
 
@@ -211,18 +211,6 @@ static int for_each_staged(char *const *dirs, int (*step)(const struct place *p)
 void data_place_forget(char *const *dirs)
 {
 	for_each_staged(dirs, drop_staging, false);
-}
-
-static void remove_tree(const char *tree)
-{
-	pid_t pid = fork();
-
-	if (pid == 0) {
-		execlp("rm", "rm", "-rf", "--one-file-system", "--", tree, NULL);
-		_exit(127);
-	}
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
 }
 
 bool data_place_aside(const char *dir, int n, char path[PATH_MAX])

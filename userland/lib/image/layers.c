@@ -4,15 +4,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/remove_tree.h"
 
 #define OWNER	    "owner"
 #define GARBAGE	    "old-"
@@ -88,21 +87,6 @@ void image_scratch_release(struct image_scratch *s)
 	random_path(garbage, sizeof(garbage), GARBAGE);
 	rename(s->dir, garbage);
 	close(take_fd(s->lock));
-}
-
-/* rm copes with any depth, and never follows a symlink. */
-static void remove_tree(char *dir)
-{
-	char *const argv[] = {"rm", "-rf", "--one-file-system", "--", dir, NULL};
-	posix_spawn_file_actions_t quiet;
-	pid_t pid;
-
-	posix_spawn_file_actions_init(&quiet);
-	posix_spawn_file_actions_addopen(&quiet, 2, "/dev/null", O_WRONLY, 0); /* two sweeps may overlap */
-	if (posix_spawnp(&pid, *argv, &quiet, NULL, argv, environ) == 0)
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
-	posix_spawn_file_actions_destroy(&quiet);
 }
 
 static void each_directory(void (*fn)(char *dir, void *arg), void *arg)

@@ -244,7 +244,6 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	struct netd *n = arg;
 	char name[APP_NAME_MAX];
 
-	(void)old;
 	app_changed(n, obj);
 	objects_name(obj, name);
 	if (apps_settled(n) && obj->owner == member_self(n->member))
@@ -307,7 +306,6 @@ static void app_entry_done(void *arg, uint64_t index)
 	struct netd *n = arg;
 	bool drained = member_drained(n->member, member_self(n->member));
 
-	(void)index;
 	/* Leaving the cluster clears the drain flag too, but the supervisors must then stay drained. */
 	if (n->apps->drained && !drained && member_alive(n->member, member_self(n->member)))
 		supervisors_each(n->apps->supervisors, n, undrain_supervisor);

@@ -225,7 +225,6 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct supervisor *k = name ? supervisors_find(n->apps->supervisors, name) : NULL;
 	const char *op = field_string(request, "op");
 
-	(void)from;
 	if (k && op && !strcmp(op, "hello")) {
 		peer_call_answer(call, hello_with_node(n, k));
 		return;

@@ -95,7 +95,6 @@ static void on_restarts_published(void *arg, const struct member_error *error)
 {
 	struct netd *n = arg;
 
-	(void)error;
 	if (n->apps)
 		n->apps->publishing = false;
 }

@@ -138,7 +138,6 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	json_t *refused;
 	int leave = 0, keep_s = 0, versions = 0;
 
-	(void)from;
 	if (json_unpack(request, "{ss ss sb s?i s?i}", "app", &app, "dir", &dir, "leave", &leave, "keep_s",
 			&keep_s, "versions", &versions) < 0 ||
 	    strlen(app) >= APP_NAME_MAX || strlen(dir) >= CHECKPOINT_DIR_MAX) {

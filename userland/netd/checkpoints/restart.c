@@ -78,7 +78,6 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 										: NULL;
 	json_t *refused = restart_refuse(n);
 
-	(void)from;
 	if (!r || refused) {
 		free(r);
 		peer_call_answer(call, refused ?: answer_error(NULL, "malformed request"));

@@ -70,7 +70,6 @@ static bool examined(void *arg, json_t *answer)
 	json_t *refused = *r->dir.error ? answer_error(r->dir.remedy, "%s", r->dir.error)
 					: refuse_name(r, app);
 
-	(void)answer;
 	if (refused) {
 		restart_fail(r, refused);
 		return false;
@@ -158,7 +157,6 @@ static bool on_program_loaded(void *arg, json_t *answer)
 {
 	struct restart *r = arg;
 
-	(void)answer;
 	if (!*r->dir.error)
 		return true;
 	restart_fail(r, answer_error("restore another version", "%s", r->dir.error));
@@ -224,8 +222,6 @@ static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	(void)status;
-	(void)error;
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
@@ -318,7 +314,6 @@ static bool claimed(void *arg, json_t *answer)
 	struct restart *r = arg;
 	json_t *refused = refuse_rules(r, r->app, r->steps.entry);
 
-	(void)answer;
 	restart_set_state(r, RESTART_STARTS);
 	if (refused)
 		restart_fail(r, refused);

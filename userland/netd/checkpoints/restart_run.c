@@ -38,7 +38,6 @@ bool restart_hello(struct netd *n, struct supervisor *k)
 {
 	struct restart *r = restart_find(supervisor_name(k));
 
-	(void)n;
 	if (r && r->state == RESTART_STARTS && supervisor_state(k) == SUPERVISOR_WAITING)
 		steps_answer(&r->steps, 0, NULL, NULL);
 	return r != NULL;
@@ -46,7 +45,6 @@ bool restart_hello(struct netd *n, struct supervisor *k)
 
 static bool on_supervisor_hello(void *arg, json_t *answer)
 {
-	(void)answer;
 	restart_set_state(arg, RESTART_LOADS);
 	return true;
 }
@@ -55,8 +53,6 @@ static enum step_failure on_hello_timeout(void *arg, int status, json_t *error)
 {
 	struct restart *r = arg;
 
-	(void)status;
-	(void)error;
 	r->error = answer_error("see `journalctl -u netd` on that node", "cannot start a supervisor");
 	return STEP_FAILS;
 }
@@ -74,8 +70,6 @@ static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 	struct supervisor *k = r && r->netd->apps ? supervisors_find(apps_supervisors(r->netd->apps), app)
 						  : NULL;
 
-	(void)ok;
-	(void)error;
 	if (status != -ETIMEDOUT || !k)
 		return;
 	app_cgroup_kill(app);

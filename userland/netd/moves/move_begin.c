@@ -272,7 +272,6 @@ static bool recorded(void *arg, json_t *answer)
 	json_t *refusal = constraints_refuse_move(s->netd, s->app, s->dst, s->steps.entry);
 	bool allowed = !refusal;
 
-	(void)answer;
 	move_source_set_state(s, SOURCE_MOVES);
 	if (refusal) /* a member of its --apart group claimed the target first */
 		move_source_fail(s, "%s", answer_why(0, refusal));
@@ -284,7 +283,6 @@ static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	(void)error;
 	/* -ESTALE: a node has recorded a task in the meantime; see apps/data/data_settle.c */
 	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES && move_source_has_name(s))
 		return STEP_AGAIN;
@@ -321,7 +319,6 @@ static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	s->socket_state = field_true(answer, "socket_state");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
 	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);
@@ -362,7 +359,6 @@ static bool rounds_done(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	(void)answer;
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	return true;
@@ -372,8 +368,6 @@ static enum step_failure on_rounds_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	(void)status;
-	(void)error;
 	if (s->sent.momentary)
 		s->again = AGAIN_MOMENTARY;
 	return STEP_FAILS;
@@ -522,7 +516,6 @@ static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	(void)error;
 	if (status != -ETIMEDOUT)
 		return STEP_FAILS;
 	if (!s->max_pause_ms)

@@ -155,8 +155,6 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
 
-	(void)ok;
-	(void)error;
 	if (status == -ETIMEDOUT) /* the supervisor is hung too */
 		app_cgroup_kill(t->app);
 	datapath_sweep(t->netd->datapath, t->app);

@@ -145,7 +145,6 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	struct move_value m;
 
-	(void)ok;
 	apps_tell_source(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
@@ -206,7 +205,6 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	bool over = source_has_ended(s, status);
 
-	(void)ok;
 	if (s->state != SOURCE_STAYS) { /* this node was declared dead in the meantime */
 		move_source_unref(s);
 		return;

@@ -124,7 +124,6 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
 	json_object_set_new(request, "queues", json_boolean(s->queues));
-	json_object_set_new(request, "socket_state", json_boolean(s->socket_state));
 	json_object_set_new(request, "able", json_true());
 	json_object_set_new(request, "alone", json_boolean(s->alone));
 	json_object_set_new(request, "streams", json_boolean(s->streams));

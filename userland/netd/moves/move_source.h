@@ -59,11 +59,10 @@ struct move_source {
 	int stream;
 	struct move_bulk bulk;
 	struct move_conns conns;
-	bool alone;	   /* ssi-init is not migrated; the target starts its own */
-	bool socket_state; /* the target restores pending errors and UNIX accept queues */
-	bool queues;	   /* connections waiting for accept() are migrated */
-	bool streams;	   /* connections to local programs, if any, are relayed by ssi-streams */
-	json_t *checked;   /* the supervisor's reply to `check` */
+	bool alone;	 /* ssi-init is not migrated; the target starts its own */
+	bool queues;	 /* connections waiting for accept() are migrated */
+	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
+	json_t *checked; /* the supervisor's reply to `check` */
 	struct move_localhost localhost;
 	struct move_program *program;
 	json_t *refusals; /* blockers found on either node */

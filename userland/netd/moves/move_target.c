@@ -155,7 +155,6 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 {
 	struct move_target *t = arg;
 
-	(void)ok;
 	if (t->state == TARGET_ROUND && (status < 0 || error))
 		move_copy_fail(t, "%s", answer_why(status, error));
 	if (t->state == TARGET_ROUND) {
@@ -241,7 +240,6 @@ static void target_complete_done(void *arg, int status, uint64_t index)
 {
 	struct move_target *t = arg;
 
-	(void)index;
 	if (target_check_write(t, status, "cannot record that the images have arrived") &&
 	    target_record_step(t) == MOVE_IMAGE_COMPLETE) {
 		t->step = MOVE_IMAGE_COMPLETE;
@@ -345,7 +343,6 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 /* The next step is triggered by applying the record update, not by this callback. */
 static void target_flip_done(void *arg, int status, uint64_t index)
 {
-	(void)index;
 	target_check_write(arg, status, "the switchover was rejected");
 	move_target_unref(arg);
 }

@@ -227,9 +227,6 @@ int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 {
 	char pid[16], *argv[] = {(char *)"ssi-init", pid, NULL};
 
-	(void)blob;
-	(void)fds;
-	(void)n_fds;
 	if (getpid() != ROOT_PID)
 		return RUN_EXIT;
 	close_range(3, ~0U, 0);
@@ -548,7 +545,6 @@ void app_killed_here(void)
 
 void app_lost(struct space *s)
 {
-	(void)s;
 	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN ||
 	    run.state == RUN_RESTORED) {
 		run_say("%s was killed together with its namespaces", run.opts.name);
@@ -597,7 +593,6 @@ static int adjust_exit_status(int status)
 
 void app_child_ended(struct space *s, pid_t pid, int status)
 {
-	(void)s;
 	if (health_child_ended(pid, status) || hooks_child_ended(pid, status) || pid != run.space.first)
 		return;
 	notify_drain();

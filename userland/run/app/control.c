@@ -176,7 +176,6 @@ static void conn_event(struct watch *w, short revents)
 	json_t *line;
 	int r = 0;
 
-	(void)revents;
 	while (n > 0 && c->serial == serial && (r = jsonline_next(&c->line, &line)) > 0) {
 		conn_line(c, line);
 		json_decref(line);
@@ -191,7 +190,6 @@ static void accept_one(struct watch *w, short revents)
 	struct conn *c = NULL;
 	json_t *hello;
 
-	(void)revents;
 	for (int i = 0; i < MAX_CONNS && !c; i++)
 		if (!conns[i].serial)
 			c = &conns[i];

@@ -127,7 +127,6 @@ static int probe_main(const char *blob, const int *fds, int n)
 {
 	int null = open("/dev/null", O_RDWR);
 
-	(void)blob;
 	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
 		return 1;
 	setsid();
@@ -159,7 +158,6 @@ static bool read_probe_output(void)
 
 static void on_output(struct watch *w, short revents)
 {
-	(void)revents;
 	if (!read_probe_output())
 		loop_unwatch(w); /* otherwise poll() would keep reporting EOF */
 }
@@ -316,7 +314,6 @@ static void start_probe(struct timer *t)
 {
 	pid_t pid = may_probe() ? spawn_probe() : -1;
 
-	(void)t;
 	if (pid <= 0) {
 		forget_probe();
 		schedule_probe();

@@ -119,7 +119,6 @@ static void send_stop_signal(const char *failure)
 
 static void advance(struct timer *t)
 {
-	(void)t;
 	if ((stage != STAGE_POST_DUE && stage != STAGE_STOP_DUE) || run.state == RUN_MOVED)
 		return;
 	if (!is_available()) {
@@ -264,8 +263,6 @@ static void on_reload_done(const char *failure)
 
 void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
-	(void)fd;
 	if (stage != STAGE_UP || !is_available() || hooks_running()) {
 		supervisor_error(rq, "try again",
 				 "%s is being started, stopped, reloaded or migrated, or is frozen",

@@ -90,8 +90,6 @@ static bool receive(void)
 
 static void message(struct watch *w, short revents)
 {
-	(void)w;
-	(void)revents;
 	receive();
 }
 

@@ -59,7 +59,6 @@ static int job_removed(sd_bus_message *m, void *arg, sd_bus_error *error)
 	struct job *job = arg;
 	const char *path = NULL;
 
-	(void)error;
 	if (sd_bus_message_is_signal(m, MANAGER_IFACE, "JobRemoved") &&
 	    sd_bus_message_read(m, "uo", NULL, &path) >= 0 && job->path && strcmp(path, job->path) == 0)
 		job->done = true;

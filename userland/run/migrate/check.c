@@ -186,7 +186,6 @@ static json_t *inspect(json_t *args)
 
 void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)fd;
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));

@@ -234,8 +234,6 @@ static int start_abort_watcher(struct ckpt_job *j, enum ckpt_point at)
 	struct pollfd told = {.fd = supervisor_conn.fd, .events = POLLIN};
 	pid_t worker = getpid();
 
-	(void)j;
-	(void)at;
 	if (!run.opts.n_data || fork() != 0)
 		return 0;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -250,7 +248,6 @@ int migrate_round_inside(const char *blob, const int *fds, int n)
 	json_t *order = json_loads(blob, 0, NULL);
 	struct ckpt_job j = job_of(order, fds[0]);
 
-	(void)n;
 	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
@@ -263,7 +260,6 @@ int migrate_take_inside(const char *blob, const int *fds, int n)
 	json_t *order = json_loads(blob, 0, NULL);
 	struct ckpt_job j = job_of(order, fds[0]);
 
-	(void)n;
 	setsid();
 	report_result(&j, ckpt_apply_rounds(&j, (unsigned int)field_int(order, "upto")));
 	return 0;

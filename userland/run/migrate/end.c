@@ -113,7 +113,6 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	bool was_here = run.state == RUN_RUNNING || run.state == RUN_PAUSED;
 	const char *why = field_string(args, "why");
 
-	(void)fd;
 	migrate_answer_error("", "the operation was aborted");
 	ckpt_queues_drop(true);
 	if (away)
@@ -186,7 +185,6 @@ void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
 
 void migrate_stdio(struct supervisor_request rq, json_t *args, int fd)
 {
-	(void)args;
 	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
 		if (fd >= 0)
 			close(fd);

@@ -153,7 +153,6 @@ struct ckpt_outside migrate_outside(void)
 				     .accepts = !migration.terms.closed,
 				     .relays_pending = migration.terms.pending,
 				     .fastpath = migration.terms.fastpath,
-				     .old_target = migration.terms.old_sockets,
 				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
 				     .lost = run_loss};
@@ -227,7 +226,6 @@ struct migrate_terms migrate_terms_of(json_t *args)
 		.checkpoint = field_true(args, "save"),
 		.closed = field_true(args, "close"),
 		.queues = field_true(args, "queues"),
-		.old_sockets = json_is_false(json_object_get(args, "socket_state")),
 		.awaits = field_true(args, "able"),
 		.streams = field_true(args, "streams"),
 		.pending = field_true(args, "pending"),

@@ -58,7 +58,6 @@ struct migrate_terms {
 	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
 	bool closed;		   /* checkpoint without TCP connections */
 	bool queues;		   /* connections in the accept queue can be migrated */
-	bool old_sockets;	   /* the target ignores the state of ckpt/sockets/state.h */
 	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
 	bool streams;		   /* UNIX connections to local programs can be split across nodes */
 	bool pending;		   /* unaccepted localhost connections can be split too */

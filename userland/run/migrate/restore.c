@@ -239,7 +239,6 @@ static void report_restorer(void)
 
 static void on_criu_late(struct timer *t)
 {
-	(void)t;
 	if (migration.phase == TARGET_STARTS)
 		report_restorer();
 }
@@ -410,7 +409,6 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 	const char *dir = field_string(args, "dir");
 	int err = 0;
 
-	(void)fd;
 	if (!migrate_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "received images"))
 		return;
 	if (!dir || !*dir || strcmp(dir, migration.dir) != 0) {
@@ -462,7 +460,6 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 	struct ckpt_outside o = migrate_outside();
 	int err;
 
-	(void)fd;
 	if (run.state == RUN_RUNNING) {
 		supervisor_ok(rq, NULL);
 		return;

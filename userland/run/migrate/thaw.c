@@ -97,7 +97,6 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	struct ckpt_outside o;
 	bool held;
 
-	(void)fd;
 	if (run.state == RUN_KILLED) {
 		supervisor_ok(rq, NULL);
 		app_killed_here();

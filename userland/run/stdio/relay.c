@@ -178,7 +178,6 @@ static void app_event(struct watch *w, short revents)
 
 static void on_tty_retry(struct timer *t)
 {
-	(void)t;
 	tty_wait = false;
 }
 

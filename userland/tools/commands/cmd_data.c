@@ -75,7 +75,6 @@ static int run_prune(struct netctl *c)
 
 static void print_forgotten(json_t *row, bool dry_run)
 {
-	(void)dry_run;
 	printf("forgot %s on %s; its files are unchanged\n", field_text(row, "path"),
 	       field_text(row, "node"));
 }

@@ -401,7 +401,6 @@ static void on_written(void *arg, int status, uint64_t index)
 {
 	struct claim *c = arg;
 
-	(void)index;
 	if (status < 0 && !c->error)
 		c->error = answer_error("see `netctl status`", "cannot record the data directories: %s",
 					answer_why(status, NULL));

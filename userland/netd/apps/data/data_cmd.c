@@ -126,7 +126,6 @@ static int plan_list(struct command *c, struct kddm_batch *b)
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	(void)b;
 	kddm_for_each(c->netd->sets.data, obj) all[n++] = data_of(obj);
 	qsort(all, n, sizeof(*all), by_owner);
 	for (size_t i = 0; i < n; i++)

@@ -217,7 +217,6 @@ static void on_arrived(void *arg, int status, uint64_t index)
 	struct arrival *a = arg;
 	struct netd *n = a->netd;
 
-	(void)index;
 	if (n->apps) {
 		json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), a->app));
 		const char *node = data_node_of(n, a->app, desc);

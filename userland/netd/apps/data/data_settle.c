@@ -91,7 +91,6 @@ static int done_fill(void *arg, struct kddm_batch *b)
 
 static void on_recorded(void *arg, int status, uint64_t index)
 {
-	(void)index;
 	task_free(arg);
 	settle_in(status ? RETRY_MS : 0);
 }
@@ -121,7 +120,6 @@ static void on_task_run(uv_work_t *work, int status)
 	static const struct kddm_write write = {.fill = done_fill, .done = on_recorded};
 	struct task *t = work->data;
 
-	(void)status;
 	if (!t->netd->apps)
 		return;
 	remove_asides(t);
@@ -219,19 +217,16 @@ static void settle(uv_timer_t *t)
 
 static void on_reset(void *arg)
 {
-	(void)arg;
 	settle_in(0);
 }
 
 static void on_insert(void *arg, const struct kddm_object *obj)
 {
-	(void)obj;
 	on_reset(arg);
 }
 
 static void on_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	(void)old;
 	on_insert(arg, obj);
 }
 

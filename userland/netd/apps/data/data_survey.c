@@ -89,7 +89,6 @@ static void on_looked(uv_work_t *work, int status)
 {
 	struct survey *s = work->data;
 
-	(void)status;
 	if (s->netd->apps)
 		peer_call_answer(s->call, json_incref(s->looks));
 	json_decref(s->looks);
@@ -102,7 +101,6 @@ static void peer_survey(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct survey *s = must(malloc(sizeof(*s)));
 	struct netd *n = arg;
 
-	(void)from;
 	*s = (struct survey){.work.data = s,
 			     .netd = n,
 			     .call = call,

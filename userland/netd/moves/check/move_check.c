@@ -190,7 +190,6 @@ static void on_check_done(uv_work_t *work, int status)
 {
 	struct check_job *job = work->data;
 
-	(void)status;
 	checks--;
 	job->done(job->arg, job->refusals, job->notes, job->there);
 	json_decref(job->cpu);

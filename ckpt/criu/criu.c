@@ -216,6 +216,18 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	setenv(TERMINALS_ENV, path, 1);
 }
 
+/*
+ * CRIU does not restore an OOM score adjustment of 0. Those processes would inherit the caller's exemption from
+ * the OOM killer.
+ */
+static void reset_oom_score(void)
+{
+	_close_ int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	if (fd >= 0)
+		dprintf(fd, "0");
+}
+
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
 {
 	int fds[5] = {sock};
@@ -231,6 +243,8 @@ static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int soc
 		dup2(fds[i], CRIU_FD + i);
 	close_range((unsigned int)(CRIU_FD + n), ~0U, 0);
 	signal(SIGPIPE, SIG_DFL);
+	if (restore)
+		reset_oom_score();
 	set_environment(j, restore);
 	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", NULL);
 	*exec_failed = 1;

@@ -49,12 +49,12 @@ configure()
 		systemctl -q enable $0; systemctl start $0; sync' "$units"
 }
 
-# Checks the users, the limits, and that no packaged unit runs.
+# Checks the users, the OOM scores, the limits, and that no packaged unit runs.
 check_processes()
 {
 	local node
 	assert_eq "$(on "$(node_of db)" ps -o user= -C postgres | sort -u)" postgres
-	assert_eq "$(on "$(node_of web)" ps -o user= -C nginx | sort -u | xargs)" 'root www-data'
+	assert_eq "$(on "$(node_of web)" ps -o user=,oomadj= -C nginx | sort -u | xargs)" 'root 0 www-data 0'
 	assert_eq "$(on "$(node_of cache)" sh -c 'ps -o user= -C redis-server; cd /sys/fs/cgroup/ssi.slice/ssi-cache.scope
 		cat memory.max cpu.max pids.max' | xargs)" "redis $((100 << 20)) 80000 100000 50"
 	for node in n1 n2 n3; do
@@ -112,8 +112,9 @@ count_end
 on client pkill -x 'psql|python3'
 wait
 
-step "a package upgrade starts no second copy"
-on "$(node_of cache)" sh -c 'systemctl restart $0' "$units"
+step "the restart that a package upgrade requests starts no second copy"
+on "$(node_of cache)" deb-systemd-invoke restart redis-server.service
+on "$(node_of db)" systemctl restart postgresql
 check_processes
 
 step "restart, reload and logs from each node"
@@ -131,6 +132,7 @@ for node in n1 n2 n3; do
 	before=$(loaded)
 	on $node netctl service reload db
 	wait_for "PostgreSQL reads its configuration" 20 was_loaded_after "$before"
+	assert_fails 1 on $node netctl service reload cache # systemctl cannot reload Redis either
 	assert page
 	assert answers
 	for service in db cache web; do
@@ -155,3 +157,8 @@ assert page
 assert_eq "$(grep -x '[0-9]\+' "$TMP/rows" | grep -cvxFf <(sql 'select n from acknowledged') || :)" 0 "lost rows"
 assert [ "$(cli get acknowledged)" -ge "$(tail -n 1 "$TMP/increments")" ]
 assert [ "$(cli get count)" -ge "$(sed -n 's/^summary .* last=\([0-9]*\) .*/\1/p' "$TMP/count")" ]
+
+step "the memory limit is enforced after a migration"
+on n1 netctl migrate cache n$(($(node_of cache | tr -d n) % 3 + 1))
+on client redis-cli -h $VIP eval 'return #string.rep("x", 2e8)' 0 || :
+wait_get n1 'service show cache' '.[0].instances[0].last_exit.text | test("OOM|memory")' true 60

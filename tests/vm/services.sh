@@ -79,7 +79,7 @@ wait_for "the page" 20 page
 sql 'create table acknowledged (n serial)'
 
 step "start clients that keep one connection each"
-: >"$TMP/rows" >"$TMP/pages" >"$TMP/increments"
+touch "$TMP"/{rows,pages,increments}
 echo 'insert into acknowledged default values returning n \watch 1' | on client $psql >"$TMP/rows" &
 on client python3 -uc 'import socket, sys, time
 server = socket.create_connection((sys.argv[1], 80))

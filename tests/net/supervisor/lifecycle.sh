@@ -64,7 +64,7 @@ assert logged daemon "ssi-run: --stop: stops $pid"
 assert logged daemon 'ssi-run: daemon was killed by signal 9 (Killed)'
 
 step "a program that is migrated before it is ready gets its --post on the new node"
-: >"$TMP/slow" >"$TMP/unit" >"$NETDIR/share/post"
+touch "$TMP/slow" "$TMP/unit" "$NETDIR/share/post"
 on n1 ssi-run --name slow --type notify --start-timeout infinity --post 'hostname >/share/post' -- \
 	sh -c 'trap "systemd-notify --no-block --ready" USR1; echo waits; sleep 1000 & while :; do wait; done' >"$TMP/slow" 2>&1 &
 wait_for "the start" 5 has waits "$TMP/slow"

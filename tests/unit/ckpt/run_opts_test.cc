@@ -14,7 +14,7 @@ extern "C" {
 }
 
 static std::vector<std::string> kept;
-static json_t *rules; /* of the last parse() */
+static json_t *rules, *settings; /* of the last parse() */
 
 static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 {
@@ -31,6 +31,8 @@ static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 
 	json_decref(rules);
 	rules = o->rules;
+	json_decref(settings);
+	settings = o->settings;
 	return result;
 }
 

@@ -290,6 +290,7 @@ static char *groups_text(const struct run_opts *o)
 
 static int set_user(struct run_opts *o)
 {
+	static char login[LOGIN_NAME_MAX];
 	const char *user = o->user ?: json_object_get(o->settings, "groups") ? "0" : NULL, *group;
 	const struct passwd *pw;
 	_free_ char *name = NULL;
@@ -307,7 +308,8 @@ static int set_user(struct run_opts *o)
 	}
 	o->uid = pw->pw_uid;
 	o->gid = pw->pw_gid;
-	o->user = must(strdup(pw->pw_name));
+	snprintf(login, sizeof(login), "%s", pw->pw_name);
+	o->user = login;
 	o->home = must(strdup(pw->pw_dir));
 	o->shell = must(strdup(pw->pw_shell));
 	if (group && !find_group(group + 1, &o->gid))
@@ -801,7 +803,7 @@ static void take_settings(struct run_opts *o, json_t *from)
 {
 	json_decref(o->settings);
 	json_decref(o->unit_limits);
-	o->settings = json_incref(json_object_get(from, "settings")) ?: json_object();
+	o->settings = json_incref(json_object_get(from, "settings"));
 	o->unit_limits = json_incref(json_object_get(from, "unit_limits"));
 }
 

@@ -57,7 +57,7 @@ on n1 netctl migrate daemon n2
 on n2 supervisor-call daemon reload
 wait_for "the reload" 5 logged daemon "signal in $pid"
 on n2 touch /run/wrong
-{ on n2 supervisor-call daemon reload 2>&1 || :; } | has 'reload exited with status 1: wrong file'
+assert_match "$(on n2 supervisor-call daemon reload 2>&1 || :)" 'reload exited with status 1: wrong file'
 on n1 netctl signal daemon TERM
 wait_for "the daemon is killed" 5 gone daemon
 assert logged daemon "ssi-run: --stop: stops $pid"

@@ -91,7 +91,7 @@ struct netctl_command {
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \
 	H("Manage data directories") \
-	C(data) C(data_revert) C(data_prune) C(data_forget) \
+	C(data) C(data_revert) C(data_prune) C(data_accept) C(data_forget) \
 	H("Run commands and copy files on nodes") \
 	C(exec) C(push) C(get) \
 	H("Place and balance applications") \

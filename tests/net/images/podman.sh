@@ -61,12 +61,12 @@ compare()
 	local options
 	step "$*"
 	read -ra options <<<"$2"
-	on n1 mkdir /srv/volume
+	on n1 mkdir -p /srv/volume
 	podman "${options[@]}" -v /volume -v /srv/mounted:/mnt:ro "$IMAGES:$1" "${@:3}" >"$TMP/podman"
 	on n1 ssi-run "${options[@]}" --data /srv/volume:/volume --mount /srv/mounted:/mnt:ro --image "$IMAGES:$1" -- "${@:3}" </dev/null >"$TMP/own"
 	same_view "$TMP/podman" "$TMP/own" write-mount
 	assert grep -qx 'write-mount: no' "$TMP/own" # podman leaves the file systems below a read-only mount writable
-	on n1 rm -r /srv/volume
+	on n1 sh -c 'find /srv/volume -mindepth 1 -delete; chown 0:0 /srv/volume; chmod 755 /srv/volume'
 }
 
 compare named ''
@@ -88,7 +88,7 @@ same_as_podman()
 	inside app probe >"$TMP/entered"
 	diff <(grep -v '^arguments:\|^pid:\|^session:' "$TMP/own") <(grep -v '^arguments:\|^pid:\|^session:' "$TMP/entered")
 }
-on n1 mkdir /srv/volume
+on n1 mkdir -p /srv/volume
 on n1 ssi-run --detach --name app "${options[@]}" --data /srv/volume:/volume --health 'test ! -e /unhealthy' \
 	--health-interval 500ms --health-failures 1 --image $IMAGES:plain serve
 same_as_podman 1

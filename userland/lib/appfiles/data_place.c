@@ -125,7 +125,9 @@ static uint64_t identity_at(int above, const char *name)
 
 	if (fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
 		return 0;
-	if (name_to_handle_at(above, name, &u.handle, &mount, AT_HANDLE_FID) < 0)
+	/* Linux before 6.5 rejects the flag, and the identity must survive a kernel upgrade. */
+	if (name_to_handle_at(above, name, &u.handle, &mount, AT_HANDLE_FID) < 0 &&
+	    name_to_handle_at(above, name, &u.handle, &mount, 0) < 0)
 		return st.st_ino;
 	return fnv1a_bytes(FNV1A_START, u.space + sizeof(u.handle), u.handle.handle_bytes) ?: 1;
 }

@@ -127,6 +127,16 @@ void data_revert(struct data_value *v, const char *node, uint64_t now_ms)
 	supersede(v, node, DATA_RETURNING, now_ms);
 }
 
+void data_accept(struct data_value *v, uint64_t identity, uint64_t now_ms)
+{
+	struct data_entry *e = (struct data_entry *)data_current(v);
+
+	e->state = DATA_ARRIVED;
+	e->identity = identity;
+	v->generation++;
+	v->since_ms = now_ms;
+}
+
 void data_take_back(struct data_value *v, const char *node)
 {
 	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);

@@ -6,6 +6,8 @@
 #ifndef SSI_DATA_RECORD_H
 #define SSI_DATA_RECORD_H
 
+#include <errno.h>
+
 #include "data_table.h"
 
 /* Includes the free entries. */
@@ -15,6 +17,12 @@
 static inline bool data_is_current(const struct data_entry *e)
 {
 	return e->state != DATA_ABSENT && e->state != DATA_STALE;
+}
+
+/* Returns true if `identity` is that of a directory, but not of the one that the entry has recorded. */
+static inline bool data_is_foreign(const struct data_entry *e, uint64_t identity)
+{
+	return identity && e->identity && identity != e->identity;
 }
 
 bool data_has_name(const struct data_value *v, const char *app);
@@ -36,6 +44,8 @@ void data_switch(struct data_value *v, const char *node, uint64_t now_ms);
 void data_take_back(struct data_value *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */
 void data_revert(struct data_value *v, const char *node, uint64_t now_ms);
+/* Makes the foreign directory `identity` on the current node the current copy. */
+void data_accept(struct data_value *v, uint64_t identity, uint64_t now_ms);
 
 /* The next thing that a node has to do to make its disk agree with its entry. */
 enum data_task {
@@ -48,6 +58,8 @@ enum data_task {
 	DATA_RETIRE,
 	DATA_PRUNE,
 };
+
+#define DATA_EFOREIGN EMEDIUMTYPE /* a task has found a foreign directory */
 
 enum data_task data_task(const struct data_entry *e);
 /* Records that `node` has done its task. `identity` is the result of data_task_run(). */

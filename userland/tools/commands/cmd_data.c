@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl data, data revert, data prune and data forget: the --data directories and their old copies. */
+/* netctl data and its subcommands: the --data directories and their old copies. */
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -73,6 +73,16 @@ static int run_prune(struct netctl *c)
 	return change(c, "data-prune", json_pack("{ss*}", "node", c->arg[1]), print_pruned);
 }
 
+static void print_accepted(json_t *row, bool dry_run)
+{
+	printf("%s on %s is now the current copy\n", field_text(row, "path"), field_text(row, "node"));
+}
+
+static int run_accept(struct netctl *c)
+{
+	return change(c, "data-accept", json_pack("{ss*}", "dir", c->arg[1]), print_accepted);
+}
+
 static void print_forgotten(json_t *row, bool dry_run)
 {
 	printf("forgot %s on %s; its files are unchanged\n", field_text(row, "path"),
@@ -106,6 +116,14 @@ const struct netctl_command cmd_data_prune = {
 		 {.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {{.name = "dry-run", .help = "show what would be deleted"}},
 	.run = run_prune,
+};
+
+const struct netctl_command cmd_data_accept = {
+	.name = "data accept",
+	.summary = "use a directory that you have put in place of the current copy",
+	.args = {{.value = "APP", .kind = VALUE_DATA_APP},
+		 {.value = "DIR", .kind = VALUE_FILE, .optional = true}},
+	.run = run_accept,
 };
 
 const struct netctl_command cmd_data_forget = {

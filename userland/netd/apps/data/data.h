@@ -38,6 +38,13 @@ void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *do
 #define DATA_TRIES     500
 #define DATA_NOT_READY "a node has not yet put its copy of the data directories in order"
 
+#define DATA_FOREIGN_REASON "the directory is not the one that the cluster has recorded"
+#define DATA_FOREIGN_REMEDY                                                                          \
+	"mount the right file system, return to an old copy with `netctl data revert`, or use this " \
+	"directory after `netctl data accept`"
+
+/* Returns {DIR: identity} for the directories whose current copy is on this node, as a new reference. */
+json_t *data_identities(struct netd *n, const char *app, json_t *desc);
 /* Appends the blockers that keep the directories from being copied to `node`. */
 void data_check_target(struct netd *n, const char *app, json_t *desc, const char *node, json_t *refusals);
 /* Announces a copy on `node`. After -EAGAIN, try again every DATA_AGAIN_MS. */

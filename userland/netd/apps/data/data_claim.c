@@ -389,9 +389,13 @@ static void await_tasks(void *arg)
 			later_call(c->netd->loop, POLL_MS, await_tasks, c);
 			return;
 		}
-		refuse(c, dir,
-		       err == -ENOENT ? "mount or create it, or see `netctl data`" : "repair the disk", "",
-		       "%s", strerror(-err));
+		if (err == -DATA_EFOREIGN)
+			refuse(c, dir, DATA_FOREIGN_REMEDY, "", DATA_FOREIGN_REASON);
+		else
+			refuse(c, dir,
+			       err == -ENOENT ? "mount its file system, or see `netctl data`"
+					      : "repair the disk",
+			       "", "%s", strerror(-err));
 		break;
 	}
 	claim_end(c);

@@ -5,6 +5,7 @@
  *   data         sizes?              -> app dir node path state generation bytes since earlier_apps
  *   data-revert  app node? dry_run?  -> as data; from from_generation
  *   data-prune   app node? dry_run?  -> as data
+ *   data-accept  app dir?            -> as data
  *   data-forget  app dir?            -> as data
  *   data-locate  app                 -> node?    for a waiting supervisor; see data_claim_fn
  */
@@ -91,6 +92,22 @@ static void list_replaced(json_t *rows, const struct data_value *v, const char *
 						(uint64_t)field_int(copy, "ms"), copy));
 }
 
+static uint64_t seen_identity(const struct command *c, const struct data_value *v)
+{
+	return (uint64_t)field_int(data_look(c->seen, data_current(v)->node, v->path), "identity");
+}
+
+static const char *current_state(const struct command *c, const struct data_value *v)
+{
+	const struct data_entry *current = data_current(v);
+
+	if (!is_up(c->netd, current->node))
+		return "unreachable";
+	if (data_look(c->seen, current->node, v->path) && !seen_identity(c, v))
+		return "missing";
+	return data_is_foreign(current, seen_identity(c, v)) ? "foreign" : "current";
+}
+
 static void list_record(const struct command *c, const struct data_value *v, json_t *rows)
 {
 	const struct data_entry *current = data_current(v);
@@ -98,11 +115,8 @@ static void list_record(const struct command *c, const struct data_value *v, jso
 
 	if (!current)
 		return;
-	json_array_append_new(rows, row(v, current->node, "",
-					!is_up(c->netd, current->node)	       ? "unreachable"
-					: look && !field_int(look, "identity") ? "missing"
-									       : "current",
-					v->generation, v->since_ms, look));
+	json_array_append_new(rows, row(v, current->node, "", current_state(c, v), v->generation, v->since_ms,
+					look));
 	list_replaced(rows, v, current->node, look, DATA_MOVED);
 	data_for_each_entry(v, e)
 	{
@@ -228,13 +242,13 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	}
 	if (json_array_size(c->result) == before)
 		return 0;
-	if (current && field_int(data_look(c->seen, current->node, v.path), "identity") &&
+	if (current && seen_identity(c, &v) && !data_is_foreign(current, seen_identity(c, &v)) &&
 	    !objects_move(&c->netd->sets, v.names[0], NULL, NULL))
 		return data_table_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request, CTL_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
-		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing or "
-		 "migrating",
+		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing, "
+		 "foreign or migrating",
 		 c->app, v.path);
 	return -EPERM;
 }
@@ -250,6 +264,41 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 			err = prune_record(c, b, obj);
 	}
 	return err ?: json_array_size(c->result) && !field_true(c->args, "dry_run") ? 0 : KDDM_NO_CHANGE;
+}
+
+/* ---- accept ---- */
+
+static int accept_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
+{
+	const struct data_entry *current = data_current(data_of(obj));
+	const uint64_t identity = seen_identity(c, data_of(obj));
+	struct data_value v;
+
+	object_read(obj, &v, sizeof(v));
+	if (!identity || current->incoming) {
+		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: %s %s %s", c->app, current->node,
+			 identity ? "is restoring" : "is down, or has no directory", v.path);
+		return -EPERM;
+	}
+	if (!data_is_foreign(current, identity))
+		return 0;
+	data_accept(&v, identity, realtime_ms());
+	json_array_append_new(c->result, row(&v, current->node, "", "current", v.generation, v.since_ms,
+					     data_look(c->seen, current->node, v.path)));
+	return data_table_put(b, &c->netd->sets, obj, &v);
+}
+
+static int plan_accept(struct command *c, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	int err = 0;
+
+	kddm_for_each(c->netd->sets.data, obj)
+	{
+		if (!err && selects(c, data_of(obj)) && data_current(data_of(obj)))
+			err = accept_record(c, b, obj);
+	}
+	return err ?: json_array_size(c->result) ? 0 : KDDM_NO_CHANGE;
 }
 
 /* ---- forget ---- */
@@ -419,7 +468,7 @@ static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 	if (plan != plan_list) {
 		c->app = field_text(args, "app");
 		c->node = field_string(args, "node");
-		c->dir = plan == plan_forget ? field_string(args, "dir") : NULL;
+		c->dir = plan == plan_accept || plan == plan_forget ? field_string(args, "dir") : NULL;
 	}
 	paths = selected_paths(c);
 	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
@@ -443,6 +492,11 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 static void ctl_prune(void *arg, struct ctl_request *r, json_t *args)
 {
 	command_begin(arg, r, args, plan_prune);
+}
+
+static void ctl_accept(void *arg, struct ctl_request *r, json_t *args)
+{
+	command_begin(arg, r, args, plan_accept);
 }
 
 static void ctl_forget(void *arg, struct ctl_request *r, json_t *args)
@@ -479,6 +533,7 @@ void data_cmd_start(struct netd *n)
 	ctl_register(n->ctl, "data", CTL_MEMBER, ctl_list, n);
 	ctl_register(n->ctl, "data-revert", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_revert, n);
 	ctl_register(n->ctl, "data-prune", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_prune, n);
+	ctl_register(n->ctl, "data-accept", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_accept, n);
 	ctl_register(n->ctl, "data-forget", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_forget, n);
 	ctl_register(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN, ctl_locate, n);
 }

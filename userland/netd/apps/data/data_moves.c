@@ -25,6 +25,22 @@ bool data_is_here(struct netd *n, const char *app, json_t *desc)
 
 /* ---- blockers ---- */
 
+json_t *data_identities(struct netd *n, const char *app, json_t *desc)
+{
+	json_t *all = json_object();
+	const char *dir;
+
+	data_for_each_dir(desc, i, dir)
+	{
+		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
+		const struct data_entry *e = obj ? data_entry(data_of(obj), self(n)) : NULL;
+
+		if (e && data_is_current(e))
+			json_object_set_new(all, dir, json_integer((json_int_t)e->identity));
+	}
+	return all;
+}
+
 static bool is_record_of(const struct data_value *v, const char *app, const char *dir)
 {
 	return data_has_name(v, app) && !strcmp(v->path, dir);
@@ -118,9 +134,9 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 	if (obj)
 		object_read(obj, &v, sizeof(v));
 	strcpy(v.path, dir);
-	/* A start has found the directory missing, which a restore remedies. */
+	/* A start has found the directory missing or foreign, which a restore remedies. */
 	if (!strcmp(node, self(n)) && data_entry(&v, node)->state == DATA_ARRIVED &&
-	    data_settle_error(dir) == -ENOENT)
+	    (data_settle_error(dir) == -ENOENT || data_settle_error(dir) == -DATA_EFOREIGN))
 		data_entry_add(&v, node)->state = DATA_CURRENT;
 	if (data_task(data_entry(&v, node)) || (!follows && data_task(data_entry(&v, self(n)))))
 		return -EAGAIN;

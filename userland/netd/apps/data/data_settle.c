@@ -129,7 +129,7 @@ static void on_task_run(uv_work_t *work, int status)
 	}
 	if (t->result != t->err)
 		log_warn("data directory %s: cannot put this node's copy in order: %s; netd keeps trying",
-			 t->dir, strerror(-t->result));
+			 t->dir, t->result == -DATA_EFOREIGN ? DATA_FOREIGN_REASON : strerror(-t->result));
 	t->err = t->result;
 	t->retry_at_ms = uv_now(t->netd->loop) + RETRY_MS;
 	settle_in(RETRY_MS);

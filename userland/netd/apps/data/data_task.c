@@ -5,12 +5,14 @@
 
 #include "userland/lib/appfiles/data_place.h"
 
-/* The disk may not be mounted yet, so a missing directory leaves the task undone. */
-static int commit(char *const *dirs, uint64_t *identity)
+/* The disk may not be mounted yet, so a missing or foreign directory leaves the task undone. */
+static int commit(const struct data_entry *e, char *const *dirs, uint64_t *identity)
 {
 	*identity = data_place_identity(*dirs);
 	if (!*identity)
 		return -ENOENT;
+	if (data_is_foreign(e, *identity))
+		return -DATA_EFOREIGN;
 	data_place_settle(dirs);
 	return data_place_commit(dirs);
 }
@@ -44,12 +46,12 @@ int data_task_run(const struct data_entry *e, const char *dir, const char *curre
 	case DATA_ROLL_BACK:
 		return data_place_roll_back(dirs);
 	case DATA_COMMIT:
-		return commit(dirs, identity);
+		return commit(e, dirs, identity);
 	case DATA_VERIFY:
 		*identity = data_place_unsettled(dir) ? 0 : data_place_identity(dir);
 		break;
 	case DATA_RETURN:
-		return (is_unmoved(e, dir) ? 0 : data_place_return(dir)) ?: commit(dirs, identity);
+		return (is_unmoved(e, dir) ? 0 : data_place_return(dir)) ?: commit(e, dirs, identity);
 	case DATA_RETIRE:
 		return retire(e, dir, current, identity);
 	case DATA_PRUNE:

@@ -141,7 +141,8 @@ struct check_job {
 	json_t *cpu, *files, *data, *image, *program, *there, *refusals,
 		*notes; /* private copies for the worker thread */
 	char app[APP_NAME_MAX], source[64];
-	bool data_there, data_recorded;
+	bool data_there;
+	json_t *data_recorded;
 	move_check_fn *done;
 	void *arg;
 };
@@ -195,6 +196,7 @@ static void on_check_done(uv_work_t *work, int status)
 	json_decref(job->cpu);
 	json_decref(job->files);
 	json_decref(job->data);
+	json_decref(job->data_recorded);
 	json_decref(job->image);
 	json_decref(job->program);
 	json_decref(job->there);
@@ -244,7 +246,7 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->data_there = move_follows_data(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
-		job->data_recorded = data_is_here(n, job->app, needs->desc);
+		job->data_recorded = data_identities(n, job->app, needs->desc);
 		job->refusals = json_array();
 		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)

@@ -17,6 +17,7 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/lib/util/json_fields.h"
 
 #define MB	       (1 << 20)
@@ -163,19 +164,22 @@ static void check_not_mounted(json_t *refusals, const char *dir)
 }
 
 /* A link can name the next node only in a cluster whose table of data directories is not yet in use. */
-static void check_current(json_t *refusals, const char *dir, bool recorded)
+static void check_current(json_t *refusals, const char *dir, json_t *recorded)
 {
+	const uint64_t identity = data_place_identity(dir), wanted = (uint64_t)json_integer_value(recorded);
 	char node[DATA_LINK_MAX], reason[128];
 
 	if (data_dirs_link(dir, node)) {
 		snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
 		move_refuse(refusals, dir, "start the application on that node", reason);
-	} else if (!data_place_identity(dir)) {
+	} else if (!identity) {
 		move_refuse(
 			refusals, dir,
 			"mount its file system there, return to an old copy with `netctl data revert`, or "
 			"start afresh after `netctl data forget`",
 			"the directory does not exist on the target node");
+	} else if (wanted && identity != wanted) {
+		move_refuse(refusals, dir, DATA_FOREIGN_REMEDY, DATA_FOREIGN_REASON);
 	} else if (!recorded && data_place_unsettled(dir)) {
 		move_refuse(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
 	}
@@ -213,7 +217,7 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 			continue;
 		check_unused(refusals, dir, d->app);
 		if (d->there && !image_is_layer(dir)) { /* the target creates a new layer */
-			check_current(refusals, dir, d->recorded);
+			check_current(refusals, dir, json_object_get(d->recorded, dir));
 			continue;
 		}
 		find_parent(dir, &p);

@@ -8,8 +8,8 @@ from journal import until
 from world import HOME
 
 # Objects that stay by design: logs, netssi's own fixed files, and what the applications have created.
-PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store)(\.moved|\.before)?$|file /run/netssi/(log/|[a-z.-]*$)|"
-                       r"file /run/(back|front|proxy|mount)(/|$)")
+PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store)(\.moved|\.before(-\d+)?)?$|"
+                       r"file /run/netssi/(log/|[a-z.-]*$)|file /run/(back|front|proxy|mount)(/|$)")
 # Objects that expire a minute after their connection has closed.
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75

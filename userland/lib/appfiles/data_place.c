@@ -5,10 +5,11 @@
  *   DIR.netssi            staging directory, accessible only to root
  *   DIR.netssi/copy       incoming content; after the swap, the old content of DIR
  *   DIR.netssi/exchanged  symlink with the identity of the incoming content, made before the swap
+ *   DIR.netssi/restored   exists if the incoming content is from a checkpoint
  *   DIR.netssi-N          content that is being removed
- *   DIR.moved             content of DIR when the application left, or when it arrived and
- *                         DIR.before already existed
+ *   DIR.moved             content of DIR when the application left
  *   DIR.before            this node's own earlier content; only its owner removes it
+ *   DIR.before-N          the same, if DIR.before already existed
  *
  * From the swap until it is decided which node runs the application, the new content has the xattr
  * DATA_UNSETTLED.
@@ -41,6 +42,7 @@
 #define STAGING_SUFFIX ".netssi"
 #define COPY	       "copy"
 #define EXCHANGED      "exchanged"
+#define RESTORED       "restored"
 #define LOCK_FILE      "/run/netssi/data.lock"
 
 struct place {
@@ -152,6 +154,20 @@ static int set_aside(const struct place *p, const char *name)
 	return -errno;
 }
 
+/* Renames an entry of the directory `from` to DIR.before, or to the first unused DIR.before-N. */
+static int keep(const struct place *p, int from, const char *name)
+{
+	char kept[NAME_MAX + 16];
+
+	strcpy(kept, p->before);
+	for (unsigned int i = 2; renameat2(from, name, p->above, kept, RENAME_NOREPLACE) < 0; i++) {
+		if (errno != EEXIST)
+			return errno == ENOENT ? 0 : -errno;
+		snprintf(kept, sizeof(kept), "%s-%u", p->before, i);
+	}
+	return 0;
+}
+
 static bool is_unsettled(int above, const char *name)
 {
 	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -170,18 +186,15 @@ static bool is_exchanged(const struct place *p)
 }
 
 /*
- * Disposes of the content that the swap took out of DIR. This node's own data becomes DIR.before, or
- * DIR.moved if DIR.before exists. A symlink, an empty directory or the remains of an interrupted migration
- * are dropped.
+ * Disposes of the content that the swap took out of DIR. This node's own data is kept. A symlink, an empty
+ * directory or the remains of an interrupted migration are dropped.
  */
 static int keep_old(const struct place *p)
 {
 	if (type_at(p->own, COPY) != S_IFDIR || is_unsettled(p->own, COPY) ||
-	    unlinkat(p->own, COPY, AT_REMOVEDIR) == 0 ||
-	    renameat2(p->own, COPY, p->above, p->before, RENAME_NOREPLACE) == 0)
+	    unlinkat(p->own, COPY, AT_REMOVEDIR) == 0)
 		return 0;
-	set_aside(p, p->moved);
-	return renameat2(p->own, COPY, p->above, p->moved, RENAME_NOREPLACE) < 0 ? -errno : 0;
+	return keep(p, p->own, COPY);
 }
 
 /* Drops DIR.netssi. If the swap has happened, it becomes final. */
@@ -264,6 +277,16 @@ int data_copy_make(const char *dir)
 
 	data_place_remove((char *const[]){(char *)dir, NULL}); /* free disk space for the new copy */
 	return err ?: data_copy_open(dir);
+}
+
+static int mark_restored(const struct place *p)
+{
+	return mknodat(p->own, RESTORED, S_IFREG | 0600, 0) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+int data_place_mark_restored(char *const *dirs)
+{
+	return for_each_staged(dirs, mark_restored, false);
 }
 
 /* Exchanges the staging copy with DIR. */
@@ -356,12 +379,19 @@ bool data_place_unsettled(const char *dir)
 	return is_unsettled(AT_FDCWD, dir);
 }
 
-/* If the directory has come back to this node, the copy that it left behind is obsolete. */
+/*
+ * If the directory has migrated back to this node, the copy that it left behind is obsolete. A checkpoint may be
+ * older than that copy.
+ */
 static int commit(const struct place *p)
 {
-	if (is_exchanged(p) && (type_at(p->own, COPY) == S_IFLNK || is_unsettled(p->own, COPY)))
+	int err = 0;
+
+	if (is_exchanged(p) && type_at(p->own, RESTORED))
+		err = keep(p, p->above, p->moved);
+	else if (is_exchanged(p) && (type_at(p->own, COPY) == S_IFLNK || is_unsettled(p->own, COPY)))
 		set_aside(p, p->moved);
-	return drop_staging(p);
+	return err ?: drop_staging(p);
 }
 
 int data_place_commit(char *const *dirs)
@@ -435,7 +465,7 @@ int data_place_return(const char *dir)
 		if (type_at(p.above, p.name) == S_IFLNK)
 			unlinkat(p.above, p.name, 0);
 		else if (unlinkat(p.above, p.name, AT_REMOVEDIR) < 0)
-			renameat2(p.above, p.name, p.above, p.before, RENAME_NOREPLACE);
+			keep(&p, p.above, p.name);
 		if (renameat2(p.above, p.moved, p.above, p.name, RENAME_NOREPLACE) < 0)
 			return -errno;
 	}

@@ -44,6 +44,8 @@ uint64_t data_place_identity(const char *dir);
 int data_copy_make(const char *dir); /* creates an empty copy */
 int data_copy_open(const char *dir);
 
+/* Call before the swap if the copies are from a checkpoint. The commit then keeps DIR.moved as DIR.before. */
+int data_place_mark_restored(char *const *dirs);
 int data_place_swap(char *const *dirs, char *error, size_t size);
 void data_place_settle(char *const *dirs);
 /* Returns true if a migration was interrupted between swap and settle. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * List of the restores in progress, and their completion. Either the application runs, or the restore is
- * rolled back completely.
+ * rolled back. Only the switchover of the data directories remains once it is recorded.
  */
 #include "restart_int.h"
 
@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -121,6 +122,13 @@ void restart_step_failed(void *arg, const char *what, int status, json_t *error)
 
 	if (r->error)
 		restart_fail(r, take_ptr(r->error));
+	else if (what == restart_resume.what &&
+		 data_is_here(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
+		restart_fail(r,
+			     answer_error("the checkpoint's data is now the current copy, and `netctl data` "
+					  "lists the copies that it has replaced",
+					  "%s: %s", what,
+					  *r->overdue ? r->overdue : answer_why(status, error)));
 	else if (*r->overdue)
 		restart_fail(r, answer_error("check the disk and what CRIU is waiting for, or raise the "
 					     "timeout with `netctl set "

@@ -106,10 +106,13 @@ static const char *failure_outcome(void)
 /* The data directories have been unpacked next to their final paths. Swaps them into place. */
 static void restore_unpacked(void)
 {
+	const int err = migration.terms.from_checkpoint ? data_place_mark_restored(run.opts.data) : 0;
 	char error[CKPT_ERROR_MAX] = "";
 
-	migration.dirs = data_place_swap(run.opts.data, error, sizeof(error)) == 0 ? DIRS_IN_PLACE
-										   : DIRS_STAGED;
+	if (err < 0)
+		snprintf(error, sizeof(error), "cannot replace the data directories: %s", strerror(-err));
+	migration.dirs = !err && data_place_swap(run.opts.data, error, sizeof(error)) == 0 ? DIRS_IN_PLACE
+											   : DIRS_STAGED;
 	if (migration.dirs == DIRS_IN_PLACE && worker_tell(&migration.holder, "go") == 0)
 		return;
 	migrate_restore_undone();

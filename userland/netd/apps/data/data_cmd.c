@@ -83,13 +83,19 @@ static bool has_old_copy(const struct command *c, const struct data_value *v, co
 }
 
 static void list_replaced(json_t *rows, const struct data_value *v, const char *node, json_t *look,
-			  const char *suffix)
+			  const char *prefix)
 {
-	json_t *copy = json_object_get(look, suffix + 1);
+	char suffix[NAME_MAX + 1];
+	const char *key;
+	json_t *copy;
 
-	if (copy)
-		json_array_append_new(rows, row(v, node, suffix, "replaced", 0,
-						(uint64_t)field_int(copy, "ms"), copy));
+	json_object_foreach(look, key, copy)
+	{
+		snprintf(suffix, sizeof(suffix), ".%s", key);
+		if (!strncmp(suffix, prefix, strlen(prefix)))
+			json_array_append_new(rows, row(v, node, suffix, "replaced", 0,
+							(uint64_t)field_int(copy, "ms"), copy));
+	}
 }
 
 static uint64_t seen_identity(const struct command *c, const struct data_value *v)

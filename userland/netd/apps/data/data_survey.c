@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Asks all nodes what they have at the paths of data directories; see data_int.h. */
+#include <dirent.h>
 #include <fts.h>
 #include <sys/stat.h>
 
@@ -45,13 +46,33 @@ static json_int_t ms_of(struct timespec t)
 
 static json_t *look_beside(const struct survey *s, const char *dir, const char *suffix)
 {
-	char path[PATH_MAX + 8];
+	char path[PATH_MAX + NAME_MAX];
 	struct stat st;
 
 	snprintf(path, sizeof(path), "%s%s", dir, suffix);
 	if (lstat(path, &st) < 0 || !S_ISDIR(st.st_mode))
 		return NULL;
 	return json_pack("{so* sI}", "bytes", count_bytes(s, path), "ms", ms_of(st.st_ctim));
+}
+
+/* Adds DIR.before and each DIR.before-N. */
+static void look_at_kept(const struct survey *s, const char *dir, json_t *look)
+{
+	const char *name = strrchr(dir, '/') + 1;
+	_free_ char *above = must(strndup(dir, (size_t)(name - dir)));
+	DIR *entries = opendir(above);
+	const struct dirent *e;
+
+	while (entries && (e = readdir(entries))) {
+		const char *suffix = e->d_name + strnlen(e->d_name, strlen(name));
+		int end = 0;
+
+		sscanf(suffix, DATA_BEFORE "%n-%*[0-9]%n", &end, &end);
+		if (end && !suffix[end] && !strncmp(e->d_name, name, strlen(name)))
+			json_object_set_new(look, suffix + 1, look_beside(s, dir, suffix));
+	}
+	if (entries)
+		closedir(entries);
 }
 
 static json_t *look_at(const struct survey *s, const char *dir)
@@ -69,7 +90,7 @@ static json_t *look_at(const struct survey *s, const char *dir)
 		json_object_update_new(look,
 				       json_pack("{ss sI}", "link", node, "link_ms", ms_of(st.st_mtim)));
 	json_object_set_new(look, "moved", look_beside(s, dir, DATA_MOVED));
-	json_object_set_new(look, "before", look_beside(s, dir, DATA_BEFORE));
+	look_at_kept(s, dir, look);
 	return look;
 }
 

@@ -30,6 +30,9 @@ set -euo pipefail
 
 TEST_NAME=$(basename "$0" .sh)
 case $0 in *tests/net/*/*) TEST_NAME=$(basename "$(dirname "$0")")-$TEST_NAME ;; esac
+# A test that executes another test's script must not share that test's cluster directory.
+TEST_NAME=${RUNNER_NAME:-$TEST_NAME}
+unset RUNNER_NAME
 # A test that runs beside another variant of itself needs its own directories.
 TEST_NAME+=${TEST_VARIANT:+-$TEST_VARIANT}
 TEST_TOP=${TEST_TOP:-$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)}

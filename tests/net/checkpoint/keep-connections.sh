@@ -114,7 +114,7 @@ wait_get n1 'ports :6379' '.[0].state == "owned"' false
 for n in n1 n2; do cluster netd $n kill; done
 on n3 rm /run/shut
 ! wait $asked || fail "the command succeeded unexpectedly: $(cat "$TMP/out")"
-has 'cannot keep the connections' <"$TMP/out"
+assert_match "$(cat "$TMP/out")" 'cannot keep the connections'
 for n in n1 n2; do cluster netd $n start; done
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n1 vips 'all(.state == "up")' true 20

@@ -82,7 +82,7 @@ on n1 netctl restore /share/checkpoint
 on n1 netctl signal app USR1
 wait_for "the other user's output" 10 logged app 'other user on n1'
 migrate app n2
-inside app sh -ec 'echo through PID 1 >/proc/1/fd/1; logger through syslogd; grep -q own /etc/hosts; test -p /dev/queue'
+inside app sh -exc 'echo through PID 1 >/proc/1/fd/1; logger through syslogd; grep -q own /etc/hosts; test -p /dev/queue'
 wait_for "the output" 10 logged app 'through PID 1'
 wait_for "the message" 10 inside app grep -q 'through syslogd' /log
 assert_eq "$(inside app cat /etc/hostname)" n2

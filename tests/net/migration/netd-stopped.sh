@@ -201,6 +201,7 @@ assert_eq "$(on n1 cat /var/tmp/keeps.moved/file)" past
 wait $move || :
 on n2 netctl signal keeps KILL
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
+wait_for "n1 has rejoined" 20 on n1 netctl set notice_ms 2000
 exposed n1
 wait_for "no supervisor is left on n1" 10 nobody n1
 wait_for "no supervisor is left on n3" 10 nobody n3

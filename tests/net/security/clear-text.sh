@@ -104,8 +104,8 @@ import json, resource, select, socket, struct, sys, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (4000, 4000))
 cluster, own = sys.argv[1:3]
 def link(raft_id):
-    text = json.dumps({"v": 1, "cluster": cluster, "purpose": "raft", "raft_id": raft_id, "address": "10.77.0.2:7946",
-                       "node": 2}).encode()
+    text = json.dumps({"v": 2, "vmin": 1, "cluster": cluster, "purpose": "raft", "raft_id": raft_id,
+                       "address": "10.77.0.2:7946", "node": 2}).encode()
     s = socket.create_connection(("10.77.0.1", 7946))
     s.settimeout(60)
     s.sendall(struct.pack("<I", len(text)) + text)

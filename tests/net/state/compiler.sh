@@ -18,7 +18,7 @@ for ((i = 1; i <= 12; i++)); do
 done
 echo 'int main(void) { return 0; }' >"$project/main.c"
 # shellcheck disable=SC2016
-printf '%s\n' 'CFLAGS = -O1' 'main: $(patsubst %.c,%.o,$(wildcard *.c))' >"$project/Makefile"
+printf '%s\n' 'CC = gcc' 'CFLAGS = -O1' 'main: $(patsubst %.c,%.o,$(wildcard *.c))' >"$project/Makefile"
 
 step "build without migrations"
 on n1 sh -ec 'cp -r /share/project /srv/project; cd /srv/project; make -s -j2; sha256sum main *.o >/share/sums'

@@ -95,4 +95,4 @@ cluster segment ip link set "w$was" down
 another() { [ -n "$(front)" ] && [ "$(front)" != "$was" ]; }
 wait_for "a new director" 5 another
 wait_for "an answer" 5 on client nc -z -w 1 $OTHER 8001
-{ on n1 netctl status || :; } | has "node $was does not take part in director mode for $OTHER"
+{ on n1 netctl status || :; } | has "clients cannot reach $OTHER on node $was: the interface has no link"

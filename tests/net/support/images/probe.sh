@@ -21,7 +21,8 @@ report()
 	say hostname 'hostname; cat /etc/hostname'
 	say capabilities 'grep ^Cap /proc/self/status'
 	say restrictions 'grep -e ^NoNewPrivs -e ^Seccomp: /proc/self/status'
-	say signals 'grep -e ^SigBlk -e ^SigIgn /proc/self/status'
+	# Signals 32 and 33 belong to the C library, whose posix_spawn() leaves them ignored.
+	say signals 'for set in $(grep -e ^SigBlk -e ^SigIgn /proc/self/status | cut -f2); do echo $((0x$set & ~(3 << 31))); done'
 	say passwd 'cat /etc/passwd'
 	say group 'cat /etc/group'
 	say resolver 'grep ^nameserver /etc/resolv.conf'

@@ -347,10 +347,9 @@ void ctl_fail_status(struct ctl_request *r, int status, const char *what)
 		ctl_fail(r, CTL_FAILED, "check the current state before you retry",
 			 "%s: the outcome is unknown because this node lost contact with the cluster", what);
 		break;
-	case -ENOTCONN:
-		ctl_fail(r, CTL_NO_NETD,
-			 "create a cluster with `netctl init` or join one with `netctl join ADDR`",
-			 "%s: this node is not a member of a cluster", what);
+	case -ENOTCONN: /* check_gates() has refused a node that belongs to no cluster */
+		ctl_fail(r, CTL_NO_NETD, "try again when `netctl status` shows this node as live",
+			 "%s: this node is not a member of the cluster at the moment", what);
 		break;
 	case -EHOSTDOWN:
 	case -EHOSTUNREACH:

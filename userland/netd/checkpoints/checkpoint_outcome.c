@@ -94,6 +94,12 @@ void checkpoint_step_failed(void *arg, const char *what, int status, json_t *err
 {
 	struct checkpoint *c = arg;
 
+	if (c->error && member_status(c->netd->member) == MEMBER_FENCED) {
+		loss_report(c->app, "it resumes when the cluster is available again",
+			    "the application stays frozen, because this node has no lease");
+		on_rolled_back(c);
+		return;
+	}
 	/* After a timeout, report the timeout instead of the supervisor's reply to the abort. */
 	if (*c->overdue && checkpoint_fails(c->state, c->then) != CHECKPOINT_ENDED)
 		checkpoint_fail(c, answer_error("check the disk and what CRIU is waiting for, or raise the "

@@ -51,13 +51,14 @@ json_t *restart_refuse(struct netd *n)
 
 static const struct step *const steps[] = {
 	/* restart_check.c: nothing is started yet. */
-	&restart_read,	  /* validate the directory in a worker thread */
-	&restart_check,	  /* check that this node has what the processes need */
-	&restart_program, /* copy missing executables and libraries to the file store */
-	&restart_address, /* wait until the VIP is configured */
-	&restart_renew,	  /* take over kept connections and their ports */
-	&restart_own,	  /* wait until this node has applied that */
-	&restart_claim,	  /* claim the application name */
+	&restart_catch_up, /* apply what the cluster has committed so far */
+	&restart_read,	   /* validate the directory in a worker thread */
+	&restart_check,	   /* check that this node has what the processes need */
+	&restart_program,  /* copy missing executables and libraries to the file store */
+	&restart_address,  /* wait until the VIP is configured */
+	&restart_renew,	   /* take over kept connections and their ports */
+	&restart_own,	   /* wait until this node has applied that */
+	&restart_claim,	   /* claim the application name */
 	/* restart_run.c */
 	&restart_supervisor, /* spawn a supervisor */
 	&restart_load,	     /* the supervisor reads and verifies the images */

@@ -24,6 +24,22 @@
 #define RENEWALS_MAX	50
 #define RENEW_MS	120000 /* kept connections are extended by this much for the restore */
 
+/* The command that stopped the application may have run on a node that applied the change earlier. */
+static bool catch_up(void *arg)
+{
+	struct restart *r = arg;
+
+	return member_status(r->netd->member) == MEMBER_LIVE &&
+	       steps_submit(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
+}
+
+static enum step_failure on_catch_up_failed(void *arg, int status, json_t *error)
+{
+	return STEP_CONTINUES; /* restart_claim reports the missing quorum */
+}
+
+const struct step restart_catch_up = {.begin = catch_up, .failed = on_catch_up_failed};
+
 /* ---- checkpoint directory ---- */
 
 static int read_dir(void *dir)

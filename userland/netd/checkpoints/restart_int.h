@@ -41,8 +41,8 @@ struct restart {
 };
 
 /* restart_check.c */
-extern const struct step restart_read, restart_check, restart_program, restart_address, restart_renew,
-	restart_own, restart_claim;
+extern const struct step restart_catch_up, restart_read, restart_check, restart_program, restart_address,
+	restart_renew, restart_own, restart_claim;
 /* restart_run.c */
 extern const struct step restart_supervisor, restart_load, restart_restore, restart_data, restart_resume,
 	restart_release;

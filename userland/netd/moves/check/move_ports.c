@@ -4,12 +4,14 @@
 #include <limits.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "move_check.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/host/sockdiag.h"
@@ -44,6 +46,24 @@ static bool covers(const struct ipaddr *bound, bool only6, const struct ipaddr *
 								    (bound->family == DIP_INET6 && !only6)));
 }
 
+/* CRIU binds with SO_REUSEPORT, which succeeds beside a listener of root that has the option too. */
+static bool can_share(const struct ipaddr *address, uint16_t port, bool only6)
+{
+	_close_ int fd = socket(ipaddr_af(address), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+	struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(port)};
+
+	setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int));
+	setsockopt(fd, SOL_IP, IP_FREEBIND, &(int){1}, sizeof(int));
+	if (address->family != DIP_INET6) {
+		memcpy(&four.sin_addr, address->addr, sizeof(four.sin_addr));
+		return bind(fd, (struct sockaddr *)&four, sizeof(four)) == 0;
+	}
+	setsockopt(fd, SOL_IPV6, IPV6_V6ONLY, &(int){only6}, sizeof(int));
+	memcpy(&six.sin6_addr, address->addr, sizeof(six.sin6_addr));
+	return bind(fd, (struct sockaddr *)&six, sizeof(six)) == 0;
+}
+
 static void check_socket(void *arg, const struct sockdiag_sock *s)
 {
 	const char *protocol = s->proto == IPPROTO_TCP ? "tcp" : "udp";
@@ -61,6 +81,8 @@ static void check_socket(void *arg, const struct sockdiag_sock *s)
 		if (!ipaddr_parse(field_text(need, "address"), &wanted) ||
 		    !(covers(&wanted, field_true(need, "only6"), &s->addr) ||
 		      covers(&s->addr, s->only6, &wanted)))
+			continue;
+		if (s->proto == IPPROTO_TCP && can_share(&wanted, s->port, field_true(need, "only6")))
 			continue;
 		snprintf(remedy, sizeof(remedy),
 			 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol,

@@ -25,7 +25,8 @@
 struct probe {
 	struct member *m;
 	uint32_t node;
-	uint64_t instance; /* the run of netd that was asked, or 0 */
+	uint64_t instance; /* the run of netd that sent the last hello, or 0 */
+	bool due;	   /* that run has not answered, and no request is pending */
 	bool too_old;
 };
 
@@ -106,13 +107,6 @@ static void record_level(struct member *m, uint64_t raft_id, unsigned int level)
 	kddm_submit(b, NULL, NULL);
 }
 
-void member_level_tick(struct member *m)
-{
-	if (member_ready(m) && recorded_level(m, m->id.raft_id) != member_protocol &&
-	    retry_step(&m->levels->publish, PUBLISH_MS, member_now_ms()) == RETRY_TRY)
-		record_level(m, m->id.raft_id, member_protocol);
-}
-
 /* ---- nodes that are too old ---- */
 
 static void probe_answered(void *arg, int status, json_t *answer)
@@ -120,7 +114,8 @@ static void probe_answered(void *arg, int status, json_t *answer)
 	struct probe *p = arg;
 	const struct node_info *info = nodes_get(p->m->nodes, p->node);
 
-	if (status)
+	p->due = status && info && info->state == NODE_UP;
+	if (status && !p->due)
 		p->instance = 0; /* the next hello repeats the request */
 	p->too_old = !status && json_object_get(answer, "error");
 	if (!p->too_old || !info)
@@ -134,7 +129,8 @@ static bool predates_0_2(struct member *m, json_t *hello, const char *purpose)
 	const struct node_info *info = nodes_by_raft_id(m->nodes, member_hex_field(hello, "raft_id"));
 	uint64_t instance = member_hex_field(hello, "instance");
 	struct probe *p = &m->levels->probe[info ? info->number : 0];
-	json_t *request;
+	/* The leader's hello arrives before a starting netd has read its table of nodes. */
+	json_int_t node = info ? info->number : field_int(hello, "node");
 
 	if (field_int(hello, "v") > LEVEL_0_2)
 		return p->too_old = false;
@@ -142,13 +138,37 @@ static bool predates_0_2(struct member *m, json_t *hello, const char *purpose)
 		return !json_object_get(hello, "no_vote");
 	if (!field_true(hello, "shares"))
 		return p->too_old = true;
-	if (!info || p->instance == instance)
-		return info && p->too_old;
-	*p = (struct probe){.m = m, .node = info->number, .instance = instance};
-	request = json_object();
-	peer_call(m->peers, info->number, PROBE, request, PROBE_MS, probe_answered, p);
-	json_decref(request);
+	if (node < 1 || node > NODES_MAX)
+		return false;
+	p = &m->levels->probe[node];
+	if (p->instance == instance)
+		return p->too_old;
+	*p = (struct probe){.m = m, .node = (uint32_t)node, .instance = instance, .due = true};
 	return false;
+}
+
+/* A netd that has just started receives hellos before it can send requests. */
+static void send_probes(struct member *m)
+{
+	for (struct probe *p = m->levels->probe; p <= m->levels->probe + NODES_MAX; p++) {
+		json_t *request = p->due ? json_object() : NULL;
+
+		if (!request)
+			continue;
+		p->due = false;
+		peer_call(m->peers, p->node, PROBE, request, PROBE_MS, probe_answered, p);
+		json_decref(request);
+	}
+}
+
+void member_level_tick(struct member *m)
+{
+	if (!member_ready(m))
+		return;
+	if (recorded_level(m, m->id.raft_id) != member_protocol &&
+	    retry_step(&m->levels->publish, PUBLISH_MS, member_now_ms()) == RETRY_TRY)
+		record_level(m, m->id.raft_id, member_protocol);
+	send_probes(m);
 }
 
 static void answer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)

@@ -267,21 +267,23 @@ static uint64_t boot_hash(void)
 
 /*
  * The incarnation is a hash of the boot ID (48 bits) and a counter (16 bits). The counter is stored in
- * RUN_DIR, so a reboot resets it.
+ * RUN_DIR, so a reboot resets it. The file is created early and overwritten in place, because the next netd
+ * would resume an ended incarnation if a full file system prevented the write.
  */
 uint64_t member_incarnation(struct member *m, bool next)
 {
 	uint64_t boot = boot_hash() << 16;
 	unsigned int generation = 1;
 	char path[256], text[32];
+	_close_ int fd = -1;
 
 	path_of(m->run_dir, "generation", path);
 	if (file_read(path, text, sizeof(text)) > 0)
 		generation = (unsigned int)strtoul(text, NULL, 10) & 0xffff;
 	if (next)
 		generation = (generation + 1) & 0xffff;
-	snprintf(text, sizeof(text), "%u\n", generation);
-	if (next && keys_file_write(path, text) < 0)
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 || dprintf(fd, "%05u\n", generation) < 0)
 		log_err("cannot write %s: %s", path, strerror(errno));
 	return boot | generation;
 }

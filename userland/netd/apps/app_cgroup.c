@@ -120,6 +120,14 @@ void app_cgroup_freeze_all(void)
 	each_scope(freeze_scope);
 }
 
+bool app_cgroup_is_frozen(const char *name)
+{
+	char dir[PATH_MAX];
+
+	app_cgroup_path(name, dir);
+	return cgroup_shows(dir, "cgroup.freeze", "1");
+}
+
 static void kill_if_frozen(const char *dir)
 {
 	if (cgroup_shows(dir, "cgroup.freeze", "1"))

@@ -22,6 +22,7 @@ bool app_cgroup_contains(const char *name, pid_t pid);
 bool app_cgroup_any(void);
 /* Freeze the scope of every application. `netctl freeze` uses a child cgroup and is not affected. */
 void app_cgroup_freeze_all(void);
+bool app_cgroup_is_frozen(const char *name); /* by app_cgroup_freeze_all() */
 /* Kill the processes in all scopes that app_cgroup_freeze_all() has frozen. */
 void app_cgroup_kill_frozen(void);
 

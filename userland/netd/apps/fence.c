@@ -166,6 +166,11 @@ void fence_terminate_all(struct netd *n)
 		supervisors_each(n->apps->supervisors, n, discard);
 }
 
+bool fence_terminates(const char *name)
+{
+	return fence.file.record->kill_due && app_cgroup_is_frozen(name);
+}
+
 static void on_check(void *arg)
 {
 	struct netd *n = arg;

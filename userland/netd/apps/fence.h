@@ -8,6 +8,7 @@
 #define SSI_FENCE_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;
@@ -25,6 +26,8 @@ void fence_lease(struct netd *n, uint64_t expiry_ns);
  * replaced them, so they do not run again, even if this node gets a new lease at once.
  */
 void fence_terminate_all(struct netd *n);
+/* True if the application belongs to an ended incarnation, and its processes may still exist. */
+bool fence_terminates(const char *name);
 /* This node is no longer a member, so ssi-fence can exit. */
 void fence_lift(void);
 

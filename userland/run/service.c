@@ -55,20 +55,19 @@ static void add_options(json_t *layer)
 	}
 }
 
-/* The words are only in memory, so the process list does not show the values. */
-static void add_environment(json_t *layer, bool image)
+/*
+ * The words are only in memory, so the process list does not show the values. The supervisor runs programs as
+ * root, so its own environment must not change.
+ */
+static void add_environment(json_t *layer)
 {
 	const char *name;
 	json_t *value;
 
 	json_object_foreach(json_object_get(layer, "env"), name, value)
 	{
-		const char *text = json_string_value(value) ?: "";
-
-		if (image)
-			json_array_append_new(words, json_sprintf("--env=%s=%s", name, text));
-		else
-			setenv(name, text, 1);
+		json_array_append_new(words,
+				      json_sprintf("--env=%s=%s", name, json_string_value(value) ?: ""));
 	}
 }
 
@@ -123,8 +122,8 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	run_to_null(0, 0);
 	forget_netd();
 	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));
-	add_environment(json_object_get(definition, "unit"), has_image(definition));
-	add_environment(definition, has_image(definition));
+	add_environment(json_object_get(definition, "unit"));
+	add_environment(definition);
 	result = parse_definition(o, definition, false);
 	snprintf(o->name, sizeof(o->name), "%s", app);
 	o->service = true;

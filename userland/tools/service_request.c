@@ -172,8 +172,12 @@ static int complete_environment(json_t *definition, json_t *from_files, json_t *
 		set_variable(all, json_string_value(json_array_get(from_files, i)));
 	json_object_foreach(env, name, value)
 	{
-		const char *text = json_string_value(value) ?: field_string(json_object_get(old, "env"), name) ?: getenv(name);
+		const char *text = json_string_value(value)
+					   ?: field_string(json_object_get(old, "env"), name);
 
+		if (!text && (text = getenv(name)))
+			fprintf(stderr, "netctl: --keep-env %s: no value is stored, so yours is used\n",
+				name);
 		if (r == EXIT_OK && (!text || json_object_set_new(all, name, json_string(text)) < 0))
 			r = print_error(EXIT_USAGE,
 					"export the variable, or use a file from `netctl export --secrets`",

@@ -38,10 +38,21 @@ rejected 1 'already running on n2' taken -- true
 assert_fails 1 on n1 netctl service stop taken
 assert_eq "$(get n1 services length)" 0
 
+step "a repeated command fails while the service does"
+assert_fails 1 on n1 netctl service add broken -- /no/such/program
+assert_fails 1 on n1 netctl service add broken -- /no/such/program
+on n1 netctl service del broken
+
 step "a service that fails on one node starts on another"
 on n1 sh -c 'cp /bin/sleep /usr/local/bin/rare'
 rejected 1 "could not start on n2: cannot run 'rare'" rare --node n2 --nodes n1,n2 -- rare 1d
 wait_show rare '"\(.state) \(.nodes[0]) \(.restarts)"' 'running n1 3'
+
+step "the environment reaches the program, but not the programs that the supervisor runs as root"
+on n1 netctl service add lost --node n1 --env PATH=/usr/bin --env HOME=/srv -- sleep 3d
+on n1 netctl migrate lost n2
+assert_eq "$(on n1 netctl enter lost printenv PATH HOME </dev/null | xargs)" '/usr/bin /srv'
+on n1 netctl service del lost
 
 step "a service that fails its health checks is restarted"
 on n1 netctl service add hung --node n3 --health 'test ! -e /run/hung' --health-interval 100ms -- \

@@ -63,5 +63,5 @@ on n2 netctl logs many --lines 100000 | awk 'NR > 1 && $1 != last + 1 { exit 1 }
 step "del removes the log"
 on n1 netctl service del app
 for node in n1 n2 n3; do
-	wait_for "$node removes the log" 10 on $node test ! -e /var/lib/netssi/log/app.log
+	wait_for "$node removes the log" 10 on $node test ! -e /var/lib/netssi/log/app.log -a ! -e /run/netssi/log/app.log
 done

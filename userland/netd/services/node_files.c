@@ -15,6 +15,7 @@
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/service_table.h"
 
@@ -48,7 +49,7 @@ static bool is_member(struct netd *n)
 static void remove_unused_logs(struct netd *n)
 {
 	_cleanup_(globfree) glob_t found = {0};
-	char name[APP_NAME_MAX];
+	char name[APP_NAME_MAX], output[PATH_MAX];
 
 	glob(HISTORY_DIR "/*.log{,.1}", GLOB_BRACE, NULL, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -56,8 +57,12 @@ static void remove_unused_logs(struct netd *n)
 
 		end = strchr(file, '@') ?: end[1] == '1' ? end - strlen(".log") : end;
 		snprintf(name, sizeof(name), "%.*s", (int)(end - file), file);
-		if (!is_member(n) || !service_find(&n->sets, name))
-			unlink(found.gl_pathv[i]);
+		if (is_member(n) && service_find(&n->sets, name))
+			continue;
+		unlink(found.gl_pathv[i]);
+		snprintf(output, sizeof(output), NETD_RUN_DIR "/log/%s", file);
+		if (!kddm_find(n->sets.apps, name, strlen(name)))
+			unlink(output);
 	}
 }
 

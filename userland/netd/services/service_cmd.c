@@ -274,7 +274,7 @@ static void on_written(void *arg, int status, uint64_t index)
 			 "service %s is being deleted", c->name);
 	} else if (status < 0 || !c->netd->ctl) {
 		ctl_fail_status(c->request, status ?: -ENOTCONN, c->name);
-	} else if (field_true(c->args, "no_wait") || (c->verb == VERB_ADD && !c->written)) {
+	} else if (field_true(c->args, "no_wait")) {
 		command_ok(c);
 		return;
 	} else {

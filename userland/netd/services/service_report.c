@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "services_int.h"
+#include "instance_rules.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
@@ -106,7 +107,8 @@ static json_t *exit_json(struct netd *n, const struct instance_exit *last)
 	return o;
 }
 
-static json_t *instance_json(struct netd *n, const struct kddm_object *obj)
+static json_t *instance_json(struct netd *n, const struct service_value *service,
+			     const struct kddm_object *obj)
 {
 	const struct instance_value *v = obj->value;
 	_free_ char *reason = has_failed(v) ? service_failure_text(n, v) : NULL;
@@ -119,11 +121,13 @@ static json_t *instance_json(struct netd *n, const struct kddm_object *obj)
 			      v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
 
 	ctl_time_set(o, "since", v->since_ms);
+	if (v->state == INSTANCE_RUNNING && instance_outdated(service, v))
+		json_object_set_new(o, "outdated", json_true());
 	return o;
 }
 
 struct tally {
-	unsigned int running, restarts;
+	unsigned int running, outdated, restarts;
 	json_t *instances, *nodes;
 	json_t *worst; /* the first instance that has a reason */
 };
@@ -133,6 +137,7 @@ static void count_instance(struct tally *t, json_t *row)
 	json_array_append_new(t->instances, row);
 	t->restarts += (unsigned int)field_int(row, "restarts");
 	t->running += field_equals(row, "state", "running");
+	t->outdated += field_true(row, "outdated");
 	if (field_string(row, "node"))
 		json_array_append(t->nodes, json_object_get(row, "node"));
 	if (!t->worst && json_object_get(row, "reason"))
@@ -145,7 +150,7 @@ static const char *service_state_name(const struct service_value *v, const struc
 		return json_array_size(t->instances) ? "stopping" : "stopped";
 	if (t->worst)
 		return t->running ? "degraded" : field_text(t->worst, "state");
-	return t->running >= v->instances ? "running" : "starting";
+	return t->running >= v->instances && !t->outdated ? "running" : "starting";
 }
 
 json_t *service_json(struct netd *n, const struct kddm_object *service)
@@ -158,12 +163,13 @@ json_t *service_json(struct netd *n, const struct kddm_object *service)
 	/* Instances beyond the declared number are listed while they stop. */
 	for (unsigned int i = 0; i < v->instances || instance_find(&n->sets, name, i); i++)
 		if (instance_find(&n->sets, name, i))
-			count_instance(&t, instance_json(n, instance_find(&n->sets, name, i)));
-	return json_pack("{ss ss si si so si sO* so}", "service", name, "state", service_state_name(v, &t),
-			 "running", t.running, "wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes",
-			 t.nodes, "restarts", t.restarts, "reason",
-			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
-			 t.instances);
+			count_instance(&t, instance_json(n, v, instance_find(&n->sets, name, i)));
+	return json_pack("{ss ss si si so si sO* so so*}", "service", name, "state",
+			 service_state_name(v, &t), "running", t.running, "wanted",
+			 v->goal == SERVICE_RUN ? v->instances : 0, "nodes", t.nodes, "restarts", t.restarts,
+			 "reason", v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL,
+			 "instances", t.instances, "stale",
+			 member_status(n->member) == MEMBER_LIVE ? NULL : json_true());
 }
 
 void service_problems(struct netd *n, json_t *problems)

@@ -21,6 +21,14 @@ static const char drop_in[] = "# A netssi service runs this program; see `netctl
 			      "[Unit]\n"
 			      "ConditionPathExists=!/\n";
 
+/* This file exists from before a drop-in changes until systemd has loaded the change. */
+#define RELOAD_DUE RUN_DIR "/units.reload"
+
+static int mark_reload_due(void)
+{
+	return mknod(RELOAD_DUE, S_IFREG | 0600, 0) < 0 && errno != EEXIST ? -errno : 0;
+}
+
 /* The lock keeps one process from relying on a drop-in that another has written but systemd has not loaded. */
 static int lock_drop_ins(void)
 {
@@ -29,7 +37,7 @@ static int lock_drop_ins(void)
 	return fd < 0 || flock(fd, LOCK_EX) < 0 ? -errno : take_fd(fd);
 }
 
-/* Returns 1 if the file is new. It must survive a power failure, because the unit starts before netd. */
+/* The file must survive a power failure, because the unit starts before netd. */
 static int write_drop_in(const char *unit)
 {
 	char dir[PATH_MAX], path[PATH_MAX + sizeof(UNIT_BLOCK_FILE)];
@@ -40,13 +48,15 @@ static int write_drop_in(const char *unit)
 	snprintf(path, sizeof(path), "%s/" UNIT_BLOCK_FILE, dir);
 	if (stat(path, &st) == 0 && st.st_size == sizeof(drop_in) - 1)
 		return 0;
+	if (mark_reload_due() < 0)
+		return -errno;
 	mkdir(dir, 0755);
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 	if (fd < 0)
 		return -errno;
 	if (write(fd, drop_in, sizeof(drop_in) - 1) != sizeof(drop_in) - 1)
 		return -ENOSPC;
-	return fsync(fd) < 0 ? -errno : 1;
+	return fsync(fd) < 0 ? -errno : 0;
 }
 
 static bool is_listed(const char *dir, char *const *units)
@@ -59,23 +69,20 @@ static bool is_listed(const char *dir, char *const *units)
 	return false;
 }
 
-/* Returns true if a file was removed. */
-static bool remove_drop_ins_except(char *const *units)
+static void remove_drop_ins_except(char *const *units)
 {
 	_cleanup_(globfree) glob_t found = {0};
-	bool removed = false;
 
 	glob(UNIT_BLOCK_FILES, 0, NULL, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *path = found.gl_pathv[i];
 		_free_ char *dir = strndup(path, (size_t)(strrchr(path, '/') - path));
 
-		if (!dir || is_listed(dir, units) || unlink(path) < 0)
+		if (!dir || is_listed(dir, units) || mark_reload_due() < 0)
 			continue;
+		unlink(path);
 		rmdir(dir);
-		removed = true;
 	}
-	return removed;
 }
 
 static int reload(void)
@@ -91,20 +98,20 @@ static int reload(void)
 static int update_drop_ins(char *const *units, bool only)
 {
 	_close_ int lock = lock_drop_ins();
-	bool changed = lock >= 0 && only && remove_drop_ins_except(units);
-	int err = lock < 0 ? lock : 0;
+	int err = 0, r;
 
-	for (; lock >= 0 && *units; units++) {
-		int r = write_drop_in(*units);
-
-		changed |= r > 0;
-		err = r < 0 ? r : err;
-	}
-	if (changed) {
-		int r = reload();
-
-		err = r < 0 ? r : err;
-	}
+	if (lock < 0)
+		return lock;
+	if (only)
+		remove_drop_ins_except(units);
+	for (; *units; units++)
+		err = write_drop_in(*units) ?: err;
+	if (access(RELOAD_DUE, F_OK) < 0)
+		return err;
+	r = reload();
+	if (r < 0)
+		return r;
+	unlink(RELOAD_DUE);
 	return err;
 }
 

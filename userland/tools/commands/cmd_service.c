@@ -2,6 +2,7 @@
 /* netctl services and service: applications that the cluster keeps running. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -24,6 +25,14 @@ static char *running_text(json_t *row)
 		       : text;
 }
 
+static void warn_if_stale(json_t *rows)
+{
+	if (field_true(json_array_get(rows, 0), "stale"))
+		fputs("netctl: this may be out of date, because this node has no quorum; see `netctl "
+		      "status`\n",
+		      stderr);
+}
+
 static int run_services(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -34,9 +43,15 @@ static int run_services(struct netctl *c)
 		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
+	json_t *rows = NULL;
+	int r = netctl_request(c, "services", NULL, NULL, &rows);
 
-	return netctl_list(c, "services", NULL, columns, N_COLUMNS(columns),
-			   "no services; add one with `netctl service add NAME -- CMD`");
+	warn_if_stale(rows);
+	if (r == EXIT_OK)
+		netctl_show(c, rows, columns, N_COLUMNS(columns),
+			    "no services; add one with `netctl service add NAME -- CMD`");
+	json_decref(rows);
+	return r;
 }
 
 const struct netctl_command cmd_services = {
@@ -81,6 +96,7 @@ static void print_service(json_t *row)
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
 		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		{"OUTDATED", "outdated", TABLE_HIDE, NULL},
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 	json_t *instances = json_object_get(row, "instances");
@@ -104,6 +120,7 @@ static int run_show(struct netctl *c)
 	json_t *result = NULL;
 	int r = netctl_request(c, "services", args, NULL, &result);
 
+	warn_if_stale(result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_service(json_array_get(result, 0));
 	json_decref(result);
@@ -236,6 +253,8 @@ const struct netctl_command cmd_service_add = {
 
 /* ---- reload ---- */
 
+#define POLL_US 100000
+
 /* Stops at the first failure, so that a bad configuration does not reach all instances. */
 static int reload_instances(struct netctl *c, json_t *row)
 {
@@ -262,10 +281,24 @@ static int reload_instances(struct netctl *c, json_t *row)
 	return r;
 }
 
+/* An instance that is starting may have read the old configuration. Its start timeout ends the wait. */
+static int await_start(struct netctl *c, json_t **rows)
+{
+	for (;;) {
+		int r = netctl_request(c, "services", json_pack("{ss}", "name", c->arg[0]), NULL, rows);
+
+		if (r != EXIT_OK || !field_equals(json_array_get(*rows, 0), "state", "starting"))
+			return r;
+		json_decref(*rows);
+		*rows = NULL;
+		usleep(POLL_US);
+	}
+}
+
 static int run_reload(struct netctl *c)
 {
 	json_t *rows = NULL;
-	int r = netctl_request(c, "services", json_pack("{ss}", "name", c->arg[0]), NULL, &rows);
+	int r = await_start(c, &rows);
 
 	r = r ?: reload_instances(c, json_array_get(rows, 0));
 	if (r == EXIT_OK)

@@ -334,7 +334,8 @@ static int run_steps(const char *path, struct step *s, json_t *done)
 	return r;
 }
 
-static void show_done(struct netctl *c, json_t *done)
+/* The command that failed may have changed something too. */
+static void show_done(struct netctl *c, json_t *done, bool failed)
 {
 	bool changed = false;
 	json_t *o;
@@ -349,7 +350,9 @@ static void show_done(struct netctl *c, json_t *done)
 		changed = true;
 		printf("changed: %s\n", field_text(o, "command"));
 	}
-	if (!changed)
+	if (failed)
+		fputs("netctl: the commands after that line were not run\n", stderr);
+	else if (!changed)
 		printf("unchanged\n");
 }
 
@@ -370,7 +373,7 @@ static int run_apply(struct netctl *c)
 	if (r == EXIT_OK) {
 		done = json_array();
 		r = run_steps(path, steps, done);
-		show_done(c, done);
+		show_done(c, done, r != EXIT_OK);
 		json_decref(done);
 	}
 	free_steps(steps);

@@ -112,3 +112,20 @@ for at in copied sent swapped switched; do
 	done
 done
 sort -nc -u "$NETDIR/share/acks" || fail "a write was acknowledged twice"
+
+step "a restored copy does not resume after a restarted netd has rolled its directory back"
+source=$(holder)
+target=n$((3 - ${source#n}))
+on n3 netctl set lease_ms 3000
+on "$source" ssi-run --detach --name db --data $D python3 /share/writer
+writes
+hold_at swapped
+cluster kill "$source"
+on "$target" sh -c 'pkill -STOP -x netd; rm /run/swap; sleep 2; pkill -STOP -x ssi-run; pkill -KILL -x netd'
+cluster netd "$target" start
+wait_for "the rollback" 40 on "$target" test ! -d $D
+last=$(acked)
+on "$target" pkill -CONT -x ssi-run
+wait_for "the copy is discarded" 20 on "$target" sh -c '! pgrep -x python3 >/dev/null'
+assert_eq "$(acked)" "$last" "the last acknowledged write"
+wait $move || :

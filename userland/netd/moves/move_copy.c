@@ -289,6 +289,7 @@ static void on_data_arrived(void *arg, int status)
 void move_copy_run(struct move_target *t)
 {
 	struct netd *n = t->netd;
+	const char *data_node;
 	json_t *request;
 
 	if (target_does(t->state, t->step) != TARGET_RUNS)
@@ -297,6 +298,12 @@ void move_copy_run(struct move_target *t)
 	if (data_is_expected(n, t->app)) {
 		t->pending++;
 		data_arrive(n, t->app, on_data_arrived, t);
+		return;
+	}
+	/* A restarted netd has rolled the directories back before the supervisor reconnected. */
+	data_node = data_node_of(n, t->app, supervisor_hello(move_target_supervisor(t)));
+	if (data_node && strcmp(data_node, member_self_name(n->member)) != 0) {
+		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
 		return;
 	}
 	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);

@@ -275,7 +275,7 @@ TEST(DataRecord, NamesAreOrderedByTheirLastUse)
 	struct data_value v = {};
 
 	for (const char *app : {"a", "b", "c", "d", "a", "e"})
-		data_use(&v, app, 1);
+		data_use(&v, app, 1, nullptr);
 	EXPECT_STREQ("e", v.names[0]);
 	EXPECT_STREQ("a", v.names[1]);
 	EXPECT_FALSE(data_has_name(&v, "b"));

@@ -15,6 +15,7 @@
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -343,6 +344,8 @@ static bool check_data_node(struct netd *n, struct ctl_request *r, json_t *args,
 	const char *name = field_text(args, "name");
 	json_t *definition = json_object_get(args, "definition");
 	uint32_t node = assign_recorded_node(n, name, definition);
+	json_t *dir;
+	size_t i;
 
 	v->first_node = v->first_node ?: (uint16_t)(node ?: member_self(n->member));
 	node = node ?: v->first_node;
@@ -354,6 +357,17 @@ static bool check_data_node(struct netd *n, struct ctl_request *r, json_t *args,
 			 "%s: its data is on node %s, where it may not run", name,
 			 member_name(n->member, node));
 		return false;
+	}
+	json_array_foreach(json_object_get(definition, "data"), i, dir)
+	{
+		const char *path = json_string_value(dir) ?: "";
+		const char *rival = data_rival_service(n, name, path, member_name(n->member, node));
+
+		if (rival) {
+			ctl_fail(r, CTL_FAILED, DATA_RIVAL_REMEDY,
+				 "%s: --data %s: the directory belongs to service %s", name, path, rival);
+			return false;
+		}
 	}
 	return true;
 }

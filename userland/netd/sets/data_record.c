@@ -79,22 +79,39 @@ bool data_has_name(const struct data_value *v, const char *app)
 	return *app && name_index(v, app) < DATA_NAMES;
 }
 
+uint64_t data_used_ms(const struct data_value *v, const char *app)
+{
+	return data_has_name(v, app) ? v->used_ms[name_index(v, app)] : 0;
+}
+
 void data_drop_name(struct data_value *v, const char *app)
 {
 	size_t i = name_index(v, app);
 
 	if (i == DATA_NAMES)
 		return;
+	if (!strcmp(v->first, app))
+		memset(v->first, 0, sizeof(v->first));
 	memmove(v->names + i, v->names + i + 1, (DATA_NAMES - 1 - i) * sizeof(*v->names));
+	memmove(v->used_ms + i, v->used_ms + i + 1, (DATA_NAMES - 1 - i) * sizeof(*v->used_ms));
 	memset(v->names + DATA_NAMES - 1, 0, sizeof(*v->names));
 }
 
-void data_use(struct data_value *v, const char *app, uint64_t used_ms)
+void data_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared)
 {
-	data_drop_name(v, app);
-	memmove(v->names + 1, v->names, (DATA_NAMES - 1) * sizeof(*v->names));
+	size_t i = name_index(v, app);
+
+	if (!*v->first)
+		snprintf(v->first, sizeof(v->first), "%s", app);
+	if (i == DATA_NAMES) {
+		do
+			i--;
+		while (i && (!strcmp(v->names[i], v->first) || (spared && !strcmp(v->names[i], spared))));
+	}
+	memmove(v->names + 1, v->names, i * sizeof(*v->names));
+	memmove(v->used_ms + 1, v->used_ms, i * sizeof(*v->used_ms));
 	snprintf(v->names[0], sizeof(v->names[0]), "%s", app);
-	v->used_ms = used_ms;
+	v->used_ms[0] = used_ms;
 	v->idle = false;
 }
 

@@ -26,6 +26,8 @@ static inline bool data_is_foreign(const struct data_entry *e, uint64_t identity
 }
 
 bool data_has_name(const struct data_value *v, const char *app);
+/* Returns 0 if the record lacks the name. */
+uint64_t data_used_ms(const struct data_value *v, const char *app);
 bool data_is_empty(const struct data_value *v);
 /* Returns NULL if no node has a current copy. */
 const struct data_entry *data_current(const struct data_value *v);
@@ -34,8 +36,8 @@ const struct data_entry *data_entry(const struct data_value *v, const char *node
 /* Creates a missing entry, if necessary in place of the oldest copy. Returns NULL if no entry is available. */
 struct data_entry *data_entry_add(struct data_value *v, const char *node);
 
-/* Makes `app` the owner. */
-void data_use(struct data_value *v, const char *app, uint64_t used_ms);
+/* Makes `app` the owner. A full record loses its least recent name other than `first` and `spared`, which may be NULL. */
+void data_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared);
 void data_drop_name(struct data_value *v, const char *app);
 
 /* The switchover: the pending copy on `node` becomes the current one. */

@@ -15,6 +15,7 @@ static bool data_valid(const void *key, size_t key_len, const void *value, size_
 	unsigned int current = 0;
 
 	if (key_len != sizeof(struct data_key) || value_len <= PATH_AT || *v->path != '/' || !**v->names ||
+	    !memchr(v->first, 0, sizeof(v->first)) ||
 	    !memchr(v->path, 0, value_len < sizeof(*v) ? value_len - PATH_AT : sizeof(v->path)))
 		return false;
 	for (int i = 0; i < DATA_NAMES; i++)
@@ -47,7 +48,7 @@ static const struct kddm_object *find(const struct objects *sets, const char *ap
 		const struct data_value *v = data_of(obj);
 
 		if (data_has_name(v, app) && (!dir || !strcmp(v->path, dir)) && data_current(v) &&
-		    (!found || v->used_ms > data_of(found)->used_ms))
+		    (!found || data_used_ms(v, app) > data_used_ms(data_of(found), app)))
 			found = obj;
 	}
 	return found;

@@ -49,10 +49,11 @@ struct data_key {
 struct data_value {
 	/* The owner, followed by the applications that used the directory before it. */
 	char names[DATA_NAMES][APP_NAME_MAX];
-	uint64_t generation;  /* raised whenever another copy becomes the current one */
-	uint64_t since_ms;    /* Unix time of that change */
-	uint64_t used_ms;     /* of the owner's last start; equal for the directories of one start */
-	uint8_t idle, pad[7]; /* `idle`: the owner has since been started without data directories */
+	char first[APP_NAME_MAX];     /* the earliest of them, which later ones never displace */
+	uint64_t generation;	      /* raised whenever another copy becomes the current one */
+	uint64_t since_ms;	      /* Unix time of that change */
+	uint64_t used_ms[DATA_NAMES]; /* of each name's last start; equal for the directories of one start */
+	uint8_t idle, pad[7];	      /* `idle`: the owner has since been started without data directories */
 	struct data_entry entries[DATA_NODES];
 	char path[PATH_MAX]; /* stored only up to the NUL */
 };
@@ -66,7 +67,7 @@ const char *data_table_node(const struct objects *sets, const char *app, const c
 
 /* These return NULL if there is no such record. */
 const struct kddm_object *data_table_find(const struct objects *sets, const char *app, const char *dir);
-/* Returns the record with the highest `used_ms` among those of `app`. */
+/* Returns the record that `app` has used last. */
 const struct kddm_object *data_table_latest(const struct objects *sets, const char *app);
 
 /* Adds a write of `v` that is conditional on `obj`, which is NULL for a new record. */

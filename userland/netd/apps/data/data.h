@@ -32,6 +32,10 @@ typedef void data_claim_fn(void *arg, const char *node, json_t *error);
  */
 void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg);
 
+#define DATA_RIVAL_REMEDY "give each service its own directory, or delete that service"
+/* Returns the name of another service that has `dir`, if the service `name` were to start on `node`, or NULL. */
+const char *data_rival_service(struct netd *n, const char *name, const char *dir, const char *node);
+
 /* ---- migrations and restores; functions that return int add to a batch and return 0 or -errno ---- */
 
 #define DATA_AGAIN_MS  20

@@ -16,9 +16,11 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/later.h"
+#include "userland/netd/sets/service_table.h"
 
-#define POLL_MS 5
-#define FORGET	"`netctl data forget %s` makes the cluster forget that directory"
+#define POLL_MS	      5
+#define LINK_SLACK_MS 60000 /* between the two ends of one migration, including the offset of their clocks */
+#define FORGET	      "`netctl data forget %s` makes the cluster forget that directory"
 
 struct claim {
 	struct claim *next;
@@ -41,24 +43,71 @@ const char *data_dir_at(json_t *desc, size_t i)
 	return dir && *dir == '/' && strlen(dir) < PATH_MAX && !image_is_layer(dir) ? dir : NULL;
 }
 
+static uint64_t last_use(struct netd *n, const char *app)
+{
+	const struct kddm_object *latest = data_table_latest(&n->sets, app);
+
+	return latest ? data_used_ms(data_of(latest), app) : 0;
+}
+
 bool data_is_busy(struct netd *n, const struct data_value *v, const char *app)
 {
 	const char *owner = v->names[0];
-	const struct kddm_object *latest;
 
 	if (v->idle || !strcmp(owner, app) ||
 	    !(objects_app(&n->sets, owner, NULL, NULL) || objects_move(&n->sets, owner, NULL, NULL)))
 		return false;
-	latest = data_table_latest(&n->sets, owner);
-	return !latest || v->used_ms >= data_of(latest)->used_ms;
+	return v->used_ms[0] >= last_use(n, owner);
 }
 
 uint64_t data_next_use(struct netd *n, const char *app)
 {
-	const struct kddm_object *latest = data_table_latest(&n->sets, app);
-	const uint64_t now = realtime_ms();
+	const uint64_t last = last_use(n, app), now = realtime_ms();
 
-	return latest && data_of(latest)->used_ms >= now ? data_of(latest)->used_ms + 1 : now;
+	return last >= now ? last + 1 : now;
+}
+
+/* Returns the service of which `app` is an instance, or NULL. */
+static const struct service_value *service_of(struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(app, "@"), app);
+	obj = service_find(&n->sets, name);
+	return obj ? obj->value : NULL;
+}
+
+const char *data_other_service(struct netd *n, const struct data_value *v, const char *app)
+{
+	for (int i = 0; i < DATA_NAMES && *v->names[i] && strcmp(v->names[i], app) != 0; i++) {
+		const struct service_value *s = service_of(n, v->names[i]);
+
+		if (s && s != service_of(n, app) && (s->flags & SERVICE_DATA) &&
+		    v->used_ms[i] >= last_use(n, v->names[i]))
+			return v->names[i];
+	}
+	return NULL;
+}
+
+/* Returns the record whose current copy is `dir` on `node`, or NULL. */
+static const struct kddm_object *current_at(struct netd *n, const char *node, const char *dir)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.data, obj)
+	{
+		if (!strcmp(data_of(obj)->path, dir) && data_is_current(data_entry(data_of(obj), node)))
+			return obj;
+	}
+	return NULL;
+}
+
+const char *data_rival_service(struct netd *n, const char *name, const char *dir, const char *node)
+{
+	const struct kddm_object *obj = data_table_find(&n->sets, name, dir) ?: current_at(n, node, dir);
+
+	return obj ? data_other_service(n, data_of(obj), name) : NULL;
 }
 
 static const char *self(const struct claim *c)
@@ -110,6 +159,37 @@ static const char *follow_links(const struct claim *c, const char *node, const c
 	return node;
 }
 
+/*
+ * An arrival renames the directory that it finds to DIR.before. If that happened long after a link to the node
+ * was made, the link may mean DIR.before. Returns the first such node on the way from `node`, or NULL.
+ */
+static const char *replaced_since_link(const struct claim *c, const char *node, const char *dir)
+{
+	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--) {
+		json_t *look = data_look(c->seen, node, dir), *before;
+
+		node = field_string(look, "link");
+		if (!node)
+			break;
+		before = json_object_get(data_look(c->seen, node, dir), "before");
+		if (before && field_int(before, "ms") > field_int(look, "link_ms") + LINK_SLACK_MS)
+			return node;
+	}
+	return NULL;
+}
+
+static int check_links(struct claim *c, const char *dir)
+{
+	const char *node = replaced_since_link(c, self(c), dir);
+
+	if (!node)
+		return 0;
+	return refuse(c, dir, "start the application on %s, with the path that has its data", node,
+		      "the link leads to %s, where another directory may have replaced this one, which would "
+		      "now be %s" DATA_BEFORE,
+		      node, dir);
+}
+
 static bool leads_to(const struct claim *c, const char *from, const char *to, const char *dir)
 {
 	return strcmp(from, to) != 0 && !strcmp(follow_links(c, from, dir), to);
@@ -158,7 +238,7 @@ static void adopt_old_copies(const struct claim *c, struct data_value *v, const 
 		struct data_entry *e;
 
 		if (!json_object_get(look, "moved") || !leads_to(c, node, holder, v->path) ||
-		    !(e = data_entry_add(v, node)))
+		    replaced_since_link(c, node, v->path) || !(e = data_entry_add(v, node)))
 			continue;
 		e->old = OLD_KEPT;
 		e->old_ms = (uint64_t)field_int(look, "link_ms");
@@ -252,6 +332,33 @@ static int check_new_name(struct claim *c, const struct data_value *v, const cha
 		      "on this node, the path belongs to application %s", owner);
 }
 
+/* A name that has only borrowed the directory `v` may now mean the one that this node has at the path. */
+static int check_earlier_name(struct claim *c, const struct data_value *v)
+{
+	const struct kddm_object *local = current_at(c->netd, self(c), v->path);
+
+	if (!local || data_of(local) == v || !strcmp(v->names[0], c->app))
+		return 0;
+	return refuse(c, v->path,
+		      "start it on that node, or run `netctl data forget %s` to use this node's directory",
+		      c->app,
+		      "on this node, the path belongs to application %s, but this name has used the "
+		      "directory on %s",
+		      data_of(local)->names[0], data_current(v)->node);
+}
+
+/* A service keeps its directory between two starts. While it is stopped, it lends it, but not to a service. */
+static int check_service(struct claim *c, const struct data_value *v)
+{
+	const char *other = data_other_service(c->netd, v, c->app);
+
+	if (!other || c->running ||
+	    (service_of(c->netd, other)->goal != SERVICE_RUN && !service_of(c->netd, c->app)))
+		return 0;
+	return refuse(c, v->path, service_of(c->netd, c->app) ? DATA_RIVAL_REMEDY : "stop that service first",
+		      "", "the directory belongs to service %s", other);
+}
+
 /* Sets *obj to the record, or to NULL if `v` is new. Returns 0 or -EPERM. */
 static int resolve(struct claim *c, const char *dir, const struct kddm_object **obj, struct data_value *v)
 {
@@ -259,17 +366,21 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 	if (!*obj) {
 		const char *node = follow_links(c, self(c), dir);
 
+		if (check_links(c, dir) < 0)
+			return -EPERM;
 		*obj = record_at(c, node, dir);
 		if (!*obj)
 			return new_record(c, dir, node, v);
 		if (check_new_name(c, data_of(*obj), node) < 0)
 			return -EPERM;
+	} else if (check_earlier_name(c, data_of(*obj)) < 0) {
+		return -EPERM;
 	}
 	object_read(*obj, v, sizeof(*v));
 	if (!data_current(v) || data_is_busy(c->netd, v, c->app))
 		return refuse(c, dir, "stop that application, or give each application its own directory", "",
 			      "application %s uses this directory", v->names[0]);
-	return 0;
+	return check_service(c, v);
 }
 
 /* ---- the write ---- */
@@ -277,7 +388,7 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 /* Returns 1 if the batch has a change, or else 0 or -errno. */
 static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uint64_t used_ms)
 {
-	const struct kddm_object *obj, *latest = data_table_latest(&c->netd->sets, c->app);
+	const struct kddm_object *obj;
 	const struct data_entry *current;
 	struct data_value v;
 	bool here, fresh;
@@ -294,8 +405,8 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 		return 0;
 	/* A start that waits for another node asks again and again, and must not write each time. */
 	fresh = obj && !strcmp(v.names[0], c->app) &&
-		v.used_ms == (here ? c->used_ms : data_of(latest)->used_ms);
-	data_use(&v, c->app, used_ms);
+		v.used_ms[0] == (here ? c->used_ms : last_use(c->netd, c->app));
+	data_use(&v, c->app, used_ms, data_other_service(c->netd, &v, c->app));
 	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
 		data_entry_add(&v, c->node)->state = DATA_ARRIVED;
 	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;

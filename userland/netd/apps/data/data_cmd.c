@@ -224,7 +224,8 @@ static int plan_revert(struct command *c, struct kddm_batch *b)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (!err && selects(c, data_of(obj)) && data_of(obj)->used_ms == latest->used_ms &&
+		if (!err && selects(c, data_of(obj)) &&
+		    data_used_ms(data_of(obj), c->app) == data_used_ms(latest, c->app) &&
 		    data_current(data_of(obj)))
 			err = revert_record(c, b, obj, node);
 	}

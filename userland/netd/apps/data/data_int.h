@@ -32,6 +32,8 @@ const char *data_dir_at(json_t *desc, size_t i);
 /* data_claim.c */
 /* Returns true if an application other than `app` runs or is starting with the directory. */
 bool data_is_busy(struct netd *n, const struct data_value *v, const char *app);
+/* Returns the name under which a declared service, other than that of `app`, has used the directory after `app`, or NULL. */
+const char *data_other_service(struct netd *n, const struct data_value *v, const char *app);
 /* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
 uint64_t data_next_use(struct netd *n, const char *app);
 /* Returns true if the table knows all directories. Otherwise begins to record them. */

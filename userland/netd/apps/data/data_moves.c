@@ -148,7 +148,7 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 			DATA_ARRIVED; /* as at any start, because the user may have replaced the directory */
 	else
 		e->incoming = INCOMING_PENDING;
-	data_use(&v, app, used_ms);
+	data_use(&v, app, used_ms, data_other_service(n, &v, app));
 	return data_table_put(b, &n->sets, obj, &v);
 }
 

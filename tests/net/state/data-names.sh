@@ -37,7 +37,7 @@ for name in one two three four; do
 	assert_eq "$(content n1 $name)" "n1 real"
 done
 assert_eq "$(content n2 first)" "n1 real"
-assert_eq "$(get n1 data 'any(.earlier_apps[]; . == "kept")')" true
+assert_eq "$(get n1 data 'any(.[].earlier_apps[]?; . == "kept")')" true
 
 step "a name that has borrowed a directory is not sent there from a node with another application's"
 D=/srv/same

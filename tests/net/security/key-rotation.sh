@@ -147,6 +147,18 @@ wait
 for n in n2 n3; do same_key n1 $n || fail "$n has another key"; done
 up_count n1 3
 
+step "a node that is joining receives the new key"
+on n3 netctl leave
+on n3 nft 'add table inet deaf; add chain inet deaf in { type filter hook input priority 0; }
+	add rule inet deaf in iifname != lo tcp flags == syn drop; add rule inet deaf in meta l4proto udp drop'
+on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file - &
+join=$!
+wait_get n1 nodes 'any(.state == "joining")' true
+on n1 netctl key rotate || : # the command may report that n3 lacks the key
+on n3 nft delete table inet deaf
+wait $join
+same_key n1 n3 || fail "n3 has another key"
+
 step "invalid requests are refused"
 assert_fails 2 on n1 netctl key rotate --overlap 1s
 assert_fails 1 on n1 netctl set cluster_key 7

@@ -165,8 +165,10 @@ static void join_cluster(struct member *m, json_t *reply)
 				m->keys.path);
 		return;
 	}
-	if (!member_start_engine(m, false))
-		send_join_request(m);
+	if (member_start_engine(m, false))
+		return;
+	member_known_add(m, m->job->peer); /* to ask for the key, should it be rotated during the join */
+	send_join_request(m);
 }
 
 struct enter_later {

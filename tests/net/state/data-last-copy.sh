@@ -48,6 +48,19 @@ wait_for "the revert" 10 on n1 netctl data revert db
 assert_eq "$(content n1 db)" "n1 first"
 assert_eq "$(on n1 cat $D.before/file $D.before-2/file | xargs)" "own package"
 
+step "a migration keeps the copy that a revert has given up"
+start n1 db
+on n1 netctl migrate db n3
+on n3 sh -c "echo given-up >$D/file"
+stop db
+wait_for "the revert" 10 on n1 netctl data revert db n1
+wait_for "the old copy" 10 on n3 test -L $D
+start n1 db
+on n1 netctl migrate db n3
+wait_for "the given-up copy" 10 on n3 grep -qx given-up $D.before/file
+on n1 netctl migrate db n1
+stop db
+
 step "repeated restores keep all that they replace"
 start n1 db
 mkdir -m 700 "$NETDIR/share/saved"

@@ -185,7 +185,7 @@ class World {
 			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 			break;
 		case SWAPPED:
-			data_switch(&v, target.c_str(), 1);
+			data_switch(&v, target.c_str(), restores, 1);
 			left[source] = latest;
 			latest = restores ? incoming : latest;
 			switchovers++;
@@ -290,11 +290,11 @@ TEST(DataRecord, OnlyTheOldestSettledCopyMakesRoom)
 
 	data_entry_add(&v, "0")->state = DATA_CURRENT;
 	for (int i = 1; i < DATA_NODES; i++)
-		data_switch(&v, std::to_string(i).c_str(), 1);
+		data_switch(&v, std::to_string(i).c_str(), false, 1);
 	EXPECT_EQ(nullptr, data_entry_add(&v, "new"));
 	data_task_done(&v, "5", 1);
 	data_task_done(&v, "3", 1);
-	data_switch(&v, "new", 1);
+	data_switch(&v, "new", false, 1);
 	EXPECT_EQ(OLD_NONE, data_entry(&v, "3")->old);
 	EXPECT_EQ(OLD_KEPT, data_entry(&v, "5")->old);
 }

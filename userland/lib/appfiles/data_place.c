@@ -43,7 +43,9 @@
 #define COPY	       "copy"
 #define EXCHANGED      "exchanged"
 #define RESTORED       "restored"
-#define LOCK_FILE      "/run/netssi/data.lock"
+#define PROTECTED \
+	"trusted.netssi.given-up" /* xattr of a DIR.moved that has changes which no other copy has */
+#define LOCK_FILE "/run/netssi/data.lock"
 
 struct place {
 	int above; /* parent directory of DIR */
@@ -168,11 +170,21 @@ static int keep(const struct place *p, int from, const char *name)
 	return 0;
 }
 
-static bool is_unsettled(int above, const char *name)
+static bool has_mark(int above, const char *name, const char *mark)
 {
 	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-	return fd >= 0 && fgetxattr(fd, DATA_UNSETTLED, NULL, 0) >= 0;
+	return fd >= 0 && fgetxattr(fd, mark, NULL, 0) >= 0;
+}
+
+static bool is_unsettled(int above, const char *name)
+{
+	return has_mark(above, name, DATA_UNSETTLED);
+}
+
+static int drop_moved(const struct place *p)
+{
+	return has_mark(p->above, p->moved, PROTECTED) ? keep(p, p->above, p->moved) : set_aside(p, p->moved);
 }
 
 /* The mark is made before the swap and removed after its reversal. Release 0.2 makes it an empty file. */
@@ -390,7 +402,7 @@ static int commit(const struct place *p)
 	if (is_exchanged(p) && type_at(p->own, RESTORED))
 		err = keep(p, p->above, p->moved);
 	else if (is_exchanged(p) && (type_at(p->own, COPY) == S_IFLNK || is_unsettled(p->own, COPY)))
-		set_aside(p, p->moved);
+		drop_moved(p);
 	return err ?: drop_staging(p);
 }
 
@@ -404,7 +416,7 @@ int data_place_commit(char *const *dirs)
 /* A full disk has no space for the link. The path is then left empty, which is just as safe. */
 static int replace_with_link(const struct place *p, const char *link)
 {
-	int err = set_aside(p, p->moved);
+	int err = drop_moved(p);
 
 	if (err < 0)
 		return err;
@@ -452,6 +464,22 @@ void data_place_point(char *const *dirs, const char *node)
 		update_link(*dirs, node);
 }
 
+int data_place_protect(const char *dir)
+{
+	_close_ int lock = lock_path(dir);
+	_close_ int fd = -1;
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.above >= 0)
+		fd = openat(p.above, p.moved, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return 0;
+	/* A file system may have no xattrs, or no space for one. */
+	return (fsetxattr(fd, PROTECTED, "", 0, 0) < 0 ? keep(&p, p.above, p.moved) : 0)
+		       ?: sync_parent(&p, dir);
+}
+
 /* Someone may have created another DIR in the meantime, which is kept like this node's own data. */
 int data_place_return(const char *dir)
 {
@@ -469,6 +497,7 @@ int data_place_return(const char *dir)
 		if (renameat2(p.above, p.moved, p.above, p.name, RENAME_NOREPLACE) < 0)
 			return -errno;
 	}
+	lremovexattr(dir, PROTECTED);
 	return sync_parent(&p, dir);
 }
 

@@ -60,6 +60,8 @@ void data_place_forget(char *const *dirs);
  */
 int data_place_leave(const char *dir, uint64_t identity, const char *node);
 void data_place_point(char *const *dirs, const char *node);
+/* Makes later migrations keep DIR.moved as DIR.before instead of deleting it. */
+int data_place_protect(const char *dir);
 int data_place_return(const char *dir);
 int data_place_prune(const char *dir);
 

@@ -144,7 +144,7 @@ static bool switch_data(void *arg)
 {
 	struct restart *r = arg;
 
-	data_arrive(r->netd, r->app, on_data_arrived, r);
+	data_arrive(r->netd, r->app, true, on_data_arrived, r);
 	return true;
 }
 

@@ -297,7 +297,7 @@ void move_copy_run(struct move_target *t)
 	/* The source has failed. Its failure handed over the application before the directories were on disk. */
 	if (data_is_expected(n, t->app)) {
 		t->pending++;
-		data_arrive(n, t->app, on_data_arrived, t);
+		data_arrive(n, t->app, false, on_data_arrived, t);
 		return;
 	}
 	/* A restarted netd has rolled the directories back before the supervisor reconnected. */

@@ -337,7 +337,7 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
 	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
-	       target_take_name(b, t) ?: data_switch_over(b, n, t->app);
+	       target_take_name(b, t) ?: data_switch_over(b, n, t->app, false);
 }
 
 /* The next step is triggered by applying the record update, not by this callback. */

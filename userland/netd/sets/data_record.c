@@ -117,13 +117,15 @@ void data_use(struct data_value *v, const char *app, uint64_t used_ms, const cha
 
 /* ---- changes of the current copy ---- */
 
-static void supersede(struct data_value *v, const char *node, enum data_state state, uint64_t now_ms)
+static void supersede(struct data_value *v, const char *node, enum data_state state, bool gives_up,
+		      uint64_t now_ms)
 {
 	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);
 
 	if (from && from != to) {
 		from->state = DATA_STALE;
 		from->old = OLD_KEPT;
+		from->given_up = gives_up;
 		from->old_generation = v->generation;
 		from->old_ms = now_ms;
 	}
@@ -133,15 +135,15 @@ static void supersede(struct data_value *v, const char *node, enum data_state st
 	v->since_ms = now_ms;
 }
 
-void data_switch(struct data_value *v, const char *node, uint64_t now_ms)
+void data_switch(struct data_value *v, const char *node, bool restored, uint64_t now_ms)
 {
-	supersede(v, node, DATA_ARRIVED, now_ms);
+	supersede(v, node, DATA_ARRIVED, restored, now_ms);
 	data_entry_add(v, node)->identity = 0;
 }
 
 void data_revert(struct data_value *v, const char *node, uint64_t now_ms)
 {
-	supersede(v, node, DATA_RETURNING, now_ms);
+	supersede(v, node, DATA_RETURNING, true, now_ms);
 }
 
 void data_accept(struct data_value *v, uint64_t identity, uint64_t now_ms)

@@ -41,7 +41,7 @@ void data_use(struct data_value *v, const char *app, uint64_t used_ms, const cha
 void data_drop_name(struct data_value *v, const char *app);
 
 /* The switchover: the pending copy on `node` becomes the current one. */
-void data_switch(struct data_value *v, const char *node, uint64_t now_ms);
+void data_switch(struct data_value *v, const char *node, bool restored, uint64_t now_ms);
 /* Reverses a switchover from `node`. The new copy must never have been used. */
 void data_take_back(struct data_value *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */

@@ -35,7 +35,8 @@ enum data_old { OLD_NONE, OLD_KEPT, OLD_PRUNED };
 
 struct data_entry {
 	char node[NODE_NAME_MAX]; /* "": the entry is free */
-	uint8_t state, incoming, old, pad[5];
+	uint8_t state, incoming, old;
+	uint8_t given_up, pad[4]; /* the superseded copy has changes that its successor lacks */
 	uint64_t identity; /* of the directory when it was last current here; see data_place_identity() */
 	uint64_t old_generation;
 	uint64_t old_ms; /* Unix time at which the old copy was superseded */

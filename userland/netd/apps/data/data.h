@@ -57,10 +57,11 @@ int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app,
 int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns true if copies of the directories are announced on this node and are not yet the current ones. */
 bool data_is_expected(struct netd *n, const char *app);
-/* Makes those copies the current ones. */
-int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
+/* Makes those copies the current ones. `restored` means that they come from a checkpoint. */
+int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app, bool restored);
 /* The same in a log entry of its own. `status` is 0 or -errno. */
-void data_arrive(struct netd *n, const char *app, void (*done)(void *arg, int status), void *arg);
+void data_arrive(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
+		 void *arg);
 /* On the source, reverses the switchover to a node on which the application has never run. */
 int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns the node that the table names for the directories, or NULL. */

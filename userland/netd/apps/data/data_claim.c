@@ -261,7 +261,8 @@ static int new_record(struct claim *c, const char *dir, const char *node, struct
 	if (here && !c->running && !c->job && check_unambiguous(c, dir) < 0)
 		return -EPERM;
 	if (here && !field_int(look, "identity"))
-		return refuse(c, dir, "create it", "", "%s", strerror(ENOENT));
+		return refuse(c, dir, "create it, or use --node to name the node that has it", "", "%s",
+			      strerror(ENOENT));
 	if (look && !field_int(look, "identity"))
 		return refuse(c, dir, "start the application on the node that has the directory", "",
 			      "the link leads to %s, which does not have the directory", node);

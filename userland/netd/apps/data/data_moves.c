@@ -192,7 +192,7 @@ bool data_is_expected(struct netd *n, const char *app)
 	return false;
 }
 
-int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
+int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
 	const struct kddm_object *obj;
 	struct data_value v;
@@ -203,7 +203,7 @@ int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
 		if (err || !is_pending(data_of(obj), app, self(n)))
 			continue;
 		object_read(obj, &v, sizeof(v));
-		data_switch(&v, self(n), realtime_ms());
+		data_switch(&v, self(n), restored, realtime_ms());
 		err = data_table_put(b, &n->sets, obj, &v);
 	}
 	return err;
@@ -212,6 +212,7 @@ int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
 struct arrival {
 	struct netd *netd;
 	char app[APP_NAME_MAX];
+	bool restored;
 	void (*done)(void *arg, int status);
 	void *arg;
 };
@@ -225,7 +226,7 @@ static int arrival_fill(void *arg, struct kddm_batch *b)
 
 	if (!n->apps || !objects_app(&n->sets, a->app, &v, NULL) || v.node != member_self(n->member))
 		return -ESRCH;
-	return data_is_expected(n, a->app) ? data_switch_over(b, n, a->app) : KDDM_NO_CHANGE;
+	return data_is_expected(n, a->app) ? data_switch_over(b, n, a->app, a->restored) : KDDM_NO_CHANGE;
 }
 
 static void on_arrived(void *arg, int status, uint64_t index)
@@ -242,12 +243,13 @@ static void on_arrived(void *arg, int status, uint64_t index)
 	free(a);
 }
 
-void data_arrive(struct netd *n, const char *app, void (*done)(void *arg, int status), void *arg)
+void data_arrive(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
+		 void *arg)
 {
 	static const struct kddm_write write = {.fill = arrival_fill, .done = on_arrived};
 	struct arrival *a = must(malloc(sizeof(*a)));
 
-	*a = (struct arrival){.netd = n, .done = done, .arg = arg};
+	*a = (struct arrival){.netd = n, .restored = restored, .done = done, .arg = arg};
 	snprintf(a->app, sizeof(a->app), "%s", app);
 	kddm_write_begin(n->kddm, &write, a);
 }

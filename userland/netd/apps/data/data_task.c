@@ -26,7 +26,7 @@ static int retire(const struct data_entry *e, const char *dir, const char *curre
 	int err = data_place_leave(dir, e->identity, current);
 
 	*identity = data_place_identity(dir) ? 0 : e->identity ?: 1;
-	return err;
+	return err ?: e->given_up && *identity ? data_place_protect(dir) : 0;
 }
 
 static bool is_unmoved(const struct data_entry *e, const char *dir)

@@ -93,8 +93,9 @@ def rotate_key(world, rng, via):
 
 
 def is_unused(world, node):
-    """The manual tells the operator to keep a node while it has closed connections or relays standard I/O."""
-    return not world.origins[node] and not any(flow["node"] == node for flow in world.get("flows"))
+    """The manual tells the operator to keep a node while it has closed connections or relays anything."""
+    return not (world.origins[node] or any(flow["node"] == node for flow in world.get("flows")) or
+                any(stream.get("via") == node for stream in world.get("streams")))
 
 
 def rejoin(world, rng, via):

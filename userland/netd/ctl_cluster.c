@@ -12,6 +12,7 @@
 
 #include "ctl_cluster.h"
 #include "netd.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
@@ -23,6 +24,7 @@
 #include "userland/netd/member/member_no_vote.h"
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
+#include "userland/netd/streams/held.h"
 
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
@@ -222,6 +224,42 @@ static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
 	return false;
 }
 
+struct leave_check {
+	struct netd *netd;
+	struct ctl_request *request;
+};
+
+static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, const char *name, bool force)
+{
+	struct change *ch = change_new(n, r);
+
+	if (!ch)
+		return;
+	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_self_name(n->member));
+	if (!*ch->left) /* the node is still joining and has no name yet */
+		strcpy(ch->left, "-");
+	member_leave(n->member, node == member_self(n->member) ? 0 : node, force, changed, ch);
+}
+
+/* Leaving would break the connections that this node relays between applications on other nodes. */
+static void on_relays_listed(void *arg, json_t *list)
+{
+	_free_ struct leave_check *c = arg;
+	json_t *o, *relayed = NULL;
+	size_t i;
+
+	json_array_foreach(list, i, o) relayed = *field_text(o, "via") ? o : relayed;
+	if (relayed)
+		ctl_fail(c->request, CTL_FAILED,
+			 "let the applications reconnect, or use --force to break the connections",
+			 "%s relays connections, such as that of %s to %s; see `netctl streams`",
+			 field_text(relayed, "via"), field_text(relayed, "app"),
+			 field_text(relayed, "peer_app"));
+	else
+		begin_leave(c->netd, c->request, 0, NULL, false);
+	json_decref(list);
+}
+
 static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -229,7 +267,6 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
 	bool force = ctl_arg_bool(args, "force", &bad);
 	const struct node_info *info = NULL;
-	struct change *ch;
 	uint32_t node;
 
 	if (bad) {
@@ -247,15 +284,14 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
 		return;
 	}
-	if (node && node == member_self(n->member) && !force && refuse_leave_with_apps(n, r))
-		return;
-	ch = change_new(n, r);
-	if (!ch)
-		return;
-	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_self_name(n->member));
-	if (!*ch->left) /* the node is still joining and has no name yet */
-		strcpy(ch->left, "-");
-	member_leave(n->member, node == member_self(n->member) ? 0 : node, force, changed, ch);
+	if (!node || node != member_self(n->member) || force) {
+		begin_leave(n, r, node, name, force);
+	} else if (!refuse_leave_with_apps(n, r)) {
+		struct leave_check *c = must(malloc(sizeof(*c)));
+
+		*c = (struct leave_check){n, r};
+		held_list(n, node, on_relays_listed, c);
+	}
 }
 
 /* ---- recover ---- */

@@ -64,7 +64,7 @@ static const char *state_name(const struct endpoint *h)
 static void put_held(struct listing *l, const struct endpoint *h, json_t *entry)
 {
 	json_object_update_new(
-		entry, json_pack("{ss ss so}", "way",
+		entry, json_pack("{ss ss ss so}", "via", requests_node, "way",
 				 h->offload.state == OFFLOAD_ATTACHED ? "kernel" : "ssi-streams", "held_for",
 				 h->app->name, "number", json_sprintf("%" PRIx64, h->number)));
 	put(l, entry);

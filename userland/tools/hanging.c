@@ -6,18 +6,24 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Count only peers that are ordinary programs, because a drain does not migrate them. */
+/* A drain migrates neither a peer that is an ordinary program nor the relay between two applications. */
 static void add_streams(json_t *list, json_t *streams, const char *node)
 {
 	json_t *o;
 	size_t i;
 
-	json_array_foreach(streams, i, o) if (strcmp(field_text(o, "peer_node"), node) == 0 &&
-					      !*field_text(o, "peer_app"))
-		json_array_append_new(list, json_pack("{ss ss ss ss ss}", "app", field_text(o, "app"), "node",
-						      field_text(o, "node"), "kind", field_text(o, "kind"),
-						      "program", field_text(o, "peer_program"), "address",
-						      field_text(o, "peer_address")));
+	json_array_foreach(streams, i, o)
+	{
+		const bool relays = !strcmp(field_text(o, "via"), node);
+
+		if (relays || (!strcmp(field_text(o, "peer_node"), node) && !*field_text(o, "peer_app")))
+			json_array_append_new(
+				list, json_pack("{ss ss ss ss ss ss}", "app", field_text(o, "app"), "node",
+						field_text(o, "node"), "kind", field_text(o, "kind"),
+						"program", field_text(o, "peer_program"), "address",
+						field_text(o, "peer_address"), "peer_app",
+						field_text(o, "peer_app")));
+	}
 }
 
 /* In the mode auto, an application needs its home node only for the servers that it uses there. */
@@ -80,6 +86,9 @@ void dependents_print(json_t *list, const char *node)
 		if (strcmp(field_text(o, "kind"), "home") == 0)
 			fprintf(stderr, "uses the localhost of %s; its connections there will be refused\n",
 				node);
+		else if (*field_text(o, "peer_app"))
+			fprintf(stderr, "is connected to %s through %s (%s)\n", field_text(o, "peer_app"),
+				node, field_text(o, "address"));
 		else
 			fprintf(stderr, "is connected to %s on %s (%s)\n",
 				*field_text(o, "program") ? field_text(o, "program") : "a program", node,

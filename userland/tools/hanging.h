@@ -12,8 +12,8 @@
  * Store a JSON array in *list, which the caller frees. Returns an exit status; on failure, an error is
  * printed and no array is stored. The elements are:
  *
- * {"app","node","kind": "tcp" or "unix","program","address"}  a connection to a program on `node`
- * {"app","node","kind": "home"}                               the application's home node is `node`
+ * {"app","node","kind","program","address","peer_app"}  a connection to a program on `node`, or through `node`
+ * {"app","node","kind": "home"}                         the application's home node is `node`
  */
 int dependents_find(struct netctl *c, const char *node, json_t **list);
 void dependents_print(json_t *list, const char *node);

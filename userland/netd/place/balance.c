@@ -406,7 +406,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
 	else
-		held_list(n, on_streams, r);
+		held_list(n, 0, on_streams, r);
 	return true;
 }
 

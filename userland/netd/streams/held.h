@@ -8,15 +8,17 @@
 #define SSI_NETD_HELD_H
 
 #include <jansson.h>
+#include <stdint.h>
 
 struct netd;
 
 int held_start(struct netd *n); /* call after datapath_start() */
 int held_cmd_start(struct netd *n);
 
-/* `done` owns the list, which is that of `netctl streams`. It gets NULL if memory runs out. */
+/* `done` owns the list, which is that of `netctl streams`. It gets NULL if the list is not available. */
 typedef void held_list_fn(void *arg, json_t *list);
-void held_list(struct netd *n, held_list_fn *done, void *arg);
+/* Lists the connections that `node` knows, or those of all nodes if it is 0. */
+void held_list(struct netd *n, uint32_t node, held_list_fn *done, void *arg);
 
 /*
  * The peer request {"app"} finds the servers on other nodes with which the application has open connections.

@@ -130,6 +130,18 @@ static bool is_anonymous(json_t *entry)
 	       !endpoint_detail_rank(json_array_get(ends, 1));
 }
 
+/* Returns the node that relays a connection of which it has neither end, or "". */
+static const char *third_node(struct netd *n, json_t *entry)
+{
+	json_t *ends = json_object_get(entry, "ends");
+	const char *via = field_text(entry, "via");
+
+	for (size_t i = 0; i < 2; i++)
+		if (!strcmp(via, node_of(n, json_array_get(ends, i))))
+			return "";
+	return via;
+}
+
 /* Format one connection. The endpoint that migrated is shown as the application. */
 static json_t *show(struct netd *n, json_t *entry)
 {
@@ -146,6 +158,7 @@ static json_t *show(struct netd *n, json_t *entry)
 		      "peer_node", node_of(n, peer), "peer_address", field_text(peer, "address"), "sent",
 		      field_int(app, "sent"), "received", field_int(peer, "sent"), "state",
 		      field_text(entry, "state"), "way", way_of(entry));
+	json_object_set_new(o, "via", json_string(third_node(n, entry)));
 	ctl_time_set(o, "since", (uint64_t)field_int(entry, "since") * 1000);
 	return o;
 }
@@ -246,7 +259,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 }
 
 /* Returns false if memory runs out. */
-static bool begin(const struct question *model)
+static bool begin(const struct question *model, uint32_t node)
 {
 	struct question *q = malloc(sizeof(*q));
 
@@ -255,13 +268,13 @@ static bool begin(const struct question *model)
 	*q = *model;
 	q->entries = json_object();
 	q->silent = json_array();
-	ask(q, 0, NULL);
+	ask(q, node, NULL);
 	return true;
 }
 
-void held_list(struct netd *n, held_list_fn *done, void *arg)
+void held_list(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
 {
-	if (!begin(&(struct question){n, done, arg}))
+	if (!n->datapath || !begin(&(struct question){n, done, arg}, node))
 		done(arg, NULL);
 }
 
@@ -270,7 +283,7 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct question q = {.netd = arg, .call = call};
 
 	snprintf(q.app, sizeof(q.app), "%s", field_text(request, "app"));
-	if (!*q.app || !q.netd->datapath || !begin(&q))
+	if (!*q.app || !q.netd->datapath || !begin(&q, 0))
 		peer_call_answer(call, json_object());
 }
 
@@ -284,7 +297,7 @@ static void on_listed(void *ctl, json_t *list)
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 {
-	held_list(arg, on_listed, ctl);
+	held_list(arg, 0, on_listed, ctl);
 }
 
 int held_cmd_start(struct netd *n)

@@ -5,13 +5,14 @@
 # file, so the migration is at a known step when the fault occurs. Whether the migration completes or
 # aborts, exactly one copy of the server must run, its clients must keep their connections, and nothing may
 # be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases, and CROWD
-# to add that many busy connections.
+# to add that many busy connections. BY=ssi_core expects the module to migrate them.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 # The test of the fast path does not see /run/netssi/images, so it passes the gate.
 for n in n1 n3; do
 	# shellcheck disable=SC2016
-	on $n sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
+	on $n sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null)
+		printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" \
 		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
 	cluster netd $n stop
 	cluster netd $n start
@@ -53,8 +54,8 @@ image-complete leader-dies 0.04
 image-complete leader-dies 0.06
 image-complete leader-dies 0.1
 "
-# The restore worker builds the sockets of the fast path.
-[ -z "${CROWD-}" ] || table+="
+# Without ssi_core, the restore worker builds the sockets of the fast path.
+[ -z "${CROWD-}" ] || [ -n "${BY-}" ] || table+="
 image-complete kill-builder unconnected
 image-complete kill-builder connected
 "
@@ -188,7 +189,7 @@ if [ -n "${CROWD-}" ]; then
 	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "$CROWD" redis 2>&1; }
 	crowd_says ready
 	for n in n3 n1; do
-		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2"
+		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2 and .connections_by == \"${BY:-criu}\""
 	done
 fi
 while read -r line; do

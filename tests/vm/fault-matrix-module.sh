@@ -1,0 +1,13 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 2400
+# Runs the fault matrix with ssi_core, which holds the packets and migrates the connections.
+CLUSTER=$TEST_TOP/tests/vm/cluster
+. "${TEST_TOP:?}/tests/net/lib.sh"
+NETDIR=$VMDIR
+cluster_up
+for node in n1 n2 n3; do
+	on $node modprobe ssi_core
+done
+on client sh -c 'cd /usr/local/bin; cat >count-client; chmod 755 count-client' <"$TEST_O/bin/count-client"
+BY=ssi_core CROWD=60 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/fault-matrix.sh"

@@ -44,6 +44,7 @@ def parse_options():
     add("--user", default="root", help="run the applications as this user")
     add("--lease", type=float, default=10, help="the lease in seconds")
     add("--patience", type=float, default=30, help="the seconds after which a request has failed")
+    add("--rate", type=float, default=1, help="a factor on the clients' request rates")
     add("--skip", type=patterns, default=[], metavar="PATTERNS",
         help="omit these workloads, clients, actions or faults")
     add("--only", type=patterns, default=[], metavar="PATTERNS", help="omit the others of the same kind")
@@ -100,7 +101,8 @@ class Run:
                 raise Broken(f"{workload.name} does not start: {result and result.message}")
         world = self.world
         self.journal.together((start, workload) for workload in world.workloads)
-        world.clients.start(select(self.options, [group for workload in world.workloads for group in workload.clients]))
+        groups = select(self.options, [group for workload in world.workloads for group in workload.clients])
+        world.clients.start(groups, self.options.rate)
 
     def perform(self, action, seed):
         rng = random.Random(seed)

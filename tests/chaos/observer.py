@@ -23,8 +23,9 @@ class Observer:
         self.mark, self.progress = 0, {"mark": 0, "replies": 0, "longest": 0}
         self.last_snapshot = -math.inf
 
-    def start(self, groups):
-        specification = json.dumps([dataclasses.asdict(group) for group in groups])
+    def start(self, groups, rate):
+        self.snapshot_interval = SNAPSHOT_INTERVAL / rate
+        specification = json.dumps([dataclasses.asdict(group) | {"period": group.period / rate} for group in groups])
         self.process = self.cluster.spawn("client", "python3", REMOTE + "/clients.py", VIP, str(self.cluster.patience),
                                           specification)
         self.journal.thread(self.read_events)
@@ -69,6 +70,6 @@ class Observer:
         else:
             self.journal.log(f"{event} {group}: {kind}: {detail}")
             self.journal.count("slow-requests" if strict else "tolerated-errors")
-        if strict and time.monotonic() - self.last_snapshot > SNAPSHOT_INTERVAL:
+        if strict and time.monotonic() - self.last_snapshot > self.snapshot_interval:
             self.last_snapshot = time.monotonic()
             self.journal.thread(self.cluster.snapshot, self.cluster.nodes)

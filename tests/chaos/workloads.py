@@ -59,7 +59,14 @@ class Workload:
         if self.directory:
             world.cluster.must_on(node, "install", "-d", "-o", world.user, self.directory)
         name = self.name.split("@")[0]
-        result = world.cluster.on(node, "ssi-run", "--detach", "--name", name, *self.arguments(world))
+        result = None
+
+        def attempt():
+            """A node that has just rejoined needs up to two seconds to end its earlier supervisors."""
+            nonlocal result
+            result = world.cluster.on(node, "ssi-run", "--detach", "--name", name, *self.arguments(world))
+            return "already has a supervisor" not in result.err
+        until(5, attempt)
         world.journal.log(f"start {self.name} on {node} = {result.status} {result.err}")
         return result
 

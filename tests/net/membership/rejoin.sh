@@ -25,6 +25,19 @@ die_and_rejoin 2000
 assert_eq "$(get n3 'ports' 'map(select(.app == "old")) | length')" 0 "the ports of the terminated application"
 on n3 pkill -CONT -x ssi-run
 
+step "a supervisor that waits for its frozen application still terminates it"
+on n1 ssi-run --detach --name busy sleep 1000
+on n1 netctl migrate busy n3
+on n3 sh -c 'echo 1 >/sys/fs/cgroup/ssi.slice/cgroup.freeze'
+on n3 netctl migrate busy n1 &
+wait_for "the request" 10 grep -q ': migrate$' "$NETDIR/log/n3/netd.log"
+cluster netd n3 kill
+wait $! || :
+wait_for "n3 is declared dead" 30 n3_is dead
+cluster netd n3 start
+wait_for "n3 has rejoined" 10 on n3 netctl set notice_ms 2500
+SLACK=1 wait_for "the supervisor exits without waiting for its timeouts" 7 on n3 test ! -e /run/netssi/apps/busy
+
 step "a node with a full /run keeps its new incarnation when netd restarts"
 # shellcheck disable=SC2016
 on n3 sh -c 'mount -o remount,size=$(($(df --output=used -k /run | tail -n 1) + 64))k /run; ! cat /dev/zero >/run/fill'

@@ -21,6 +21,7 @@
 
 #define MS_NS	    1000000LL
 #define CHECK_MS    1000
+#define GRACE_MS    1000  /* for a supervisor to terminate its application */
 #define LEAD_SHARE  20	  /* the deadline precedes the expiry by this fraction of a lease */
 #define SPAWNS_FINE 3	  /* further attempts to start ssi-fence are reported */
 #define UPGRADE_MS  10000 /* what remains of the 15 s lease that a netd without fencing took for its restart */
@@ -154,14 +155,15 @@ static void discard(struct netd *n, const char *name)
 
 /*
  * Each scope is frozen on its own, so that it stays frozen when the slice is thawed. Its supervisor thus has
- * time to inform the user and to retire the data directories.
+ * time to inform the user and to retire the data directories. That time is short, because a supervisor may be
+ * waiting for a frozen process, and the name cannot be used on this node until the supervisor has exited.
  */
 void fence_terminate_all(struct netd *n)
 {
 	fence.file.record->kill_due = true;
 	app_cgroup_freeze_all();
 	fence.file.record->incarnation = 0;
-	fence.kill_at_ms = uv_now(n->loop) + SUPERVISOR_MS;
+	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
 	if (n->apps)
 		supervisors_each(n->apps->supervisors, n, discard);
 }

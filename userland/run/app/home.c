@@ -94,7 +94,8 @@ static void request_update(enum update kind)
 	if (!due || worker.fd >= 0)
 		return;
 	/* space_run() waits for a process of normal priority, which must not delay the end of the freeze. */
-	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || pipe2(done, O_CLOEXEC) < 0) {
+	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || cgroup_is_fenced(run.space.cgroup) ||
+	    pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}

@@ -135,6 +135,7 @@ static void on_status(void *arg, enum member_status status)
 		datapath_leave(n->datapath);
 		fence_terminate_all(n);
 		fence_lift();
+		apps_leave(n);
 		streams_leave();
 	}
 }

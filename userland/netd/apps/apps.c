@@ -348,6 +348,12 @@ void apps_reconcile(struct netd *n)
 	starts_wake(n);
 }
 
+void apps_leave(struct netd *n)
+{
+	if (n->apps)
+		n->apps->settled = false;
+}
+
 int apps_start(struct netd *n, const struct apps_events *events)
 {
 	struct apps *a = calloc(1, sizeof(*a));

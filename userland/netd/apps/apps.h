@@ -39,6 +39,8 @@ void apps_stop(struct netd *n);
 
 /* Reconcile the `apps` table with the local supervisors after netd starts or rejoins the cluster. */
 void apps_reconcile(struct netd *n);
+/* Stops acting on the tables until the next apps_reconcile(), because a join replays their history. */
+void apps_leave(struct netd *n);
 /* True once apps_reconcile() has run. From then on the replicated tables can be trusted. */
 bool apps_settled(const struct netd *n);
 

@@ -197,7 +197,11 @@ static void settle(uv_timer_t *t)
 	const struct kddm_object *obj;
 
 	if (!apps_settled(n))
-		return; /* see data_reconcile() */
+		return;					  /* see data_reconcile() */
+	if (member_status(n->member) == MEMBER_JOINING) { /* the log may show tasks that were done long ago */
+		settle_in(RETRY_MS);
+		return;
+	}
 	kddm_for_each(n->sets.data, obj)
 	{
 		const struct data_entry *e = data_entry(data_of(obj), member_self_name(n->member));

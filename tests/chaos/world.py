@@ -42,6 +42,9 @@ class World:
     def locate(self):
         """Update the locations, and return those of the applications that the cluster lists."""
         listed = {app["app"]: app["node"] for app in self.get("apps")}
+        for app, node in listed.items():
+            if self.location.get(app, node) != node:  # the node that has answered may be cut off
+                self.targets[app].add(self.location[app])
         self.location.update(listed)
         return listed
 

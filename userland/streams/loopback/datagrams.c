@@ -8,6 +8,7 @@
 #include <sys/uio.h>
 
 #include "userland/streams/loop.h"
+#include "userland/streams/loopback/reserve.h"
 #include "userland/streams/protocol/datagram.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/loopback/link.h"
@@ -132,6 +133,16 @@ static void forward_datagram(const struct end *to, const struct packet_frame *f)
 		link_send(to->node, &next);
 }
 
+/*
+ * A node that only forwards sees neither replies nor refusals, so it would never notice that the server has been
+ * replaced, even by one on this node.
+ */
+static bool needs_confirmation(const struct place *p)
+{
+	return p->is.place == END_ELSEWHERE && !reserve_is_ephemeral(ntohs(p->at.port)) &&
+	       p->settled_ms + LATE_MS <= loop_now();
+}
+
 static void route(const struct packet_frame *f, bool by_lo)
 {
 	struct datagram d;
@@ -140,7 +151,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 	if (datagram_read(f->data, f->len, &d) < 0)
 		return;
 	to = receiver(f->home, &d.pair.to);
-	if (!to && by_lo)
+	if (by_lo ? !to : to && needs_confirmation(to))
 		to = query_location(f->home, &d.pair.to);
 	switch (packet_way(END_HERE, to ? to->is.place : END_HERE, by_lo)) {
 	case WAY_NOWHERE:

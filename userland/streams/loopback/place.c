@@ -122,6 +122,7 @@ bool place_settle(struct place *p)
 {
 	bool left = place_reserves(p);
 
+	p->settled_ms = loop_now();
 	if (left && !p->reserved && !(p->reserved = reserve_datagrams(&p->at))) {
 		place_forget(p);
 		return false;

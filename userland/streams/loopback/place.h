@@ -14,8 +14,9 @@ struct place {
 	char home[STREAMS_NODE_MAX];
 	struct loopback_end at;
 	struct end is;
-	int reserved;	 /* fd that reserves its port on this node (reserve.h), or 0 */
-	int64_t used_ms; /* time of last use, by loop_now() */
+	int reserved;	    /* fd that reserves its port on this node (reserve.h), or 0 */
+	int64_t used_ms;    /* time of last use, by loop_now() */
+	int64_t settled_ms; /* when the location was last learned or confirmed */
 	struct packet_queue waits;
 };
 

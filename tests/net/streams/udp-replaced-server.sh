@@ -29,3 +29,22 @@ on n1 ssi-run --detach --name client sh -c 'until [ -e /share/ask ]; do sleep 0.
 on n1 netctl migrate client n2
 touch "$NETDIR/share/ask"
 wait_for "the reply" 4 test ! -e "$NETDIR/share/ask"
+
+step "the first datagram from a node that has seen the predecessor's replies is not refused"
+on n1 netctl migrate server n3
+# shellcheck disable=SC2016
+on n1 ssi-run --detach --name once sh -c 'while :; do until [ -e /share/once ]; do sleep 0.1; done
+	echo "?" | socat -t 2 - udp:127.0.0.1:5303 >/share/reply 2>&1; rm /share/once; done'
+on n1 netctl migrate once n2
+reply_on_n2()
+{
+	touch "$NETDIR/share/once"
+	wait_for "the request" 10 test ! -e "$NETDIR/share/once"
+	cat "$NETDIR/share/reply"
+}
+assert_eq "$(reply_on_n2)" "?"
+on n1 netctl signal server KILL
+wait_get n1 apps 'any(.app == "server")' false
+serve
+sleep 3 # the time for which a location counts as current
+assert_eq "$(reply_on_n2)" "?"

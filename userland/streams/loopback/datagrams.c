@@ -110,14 +110,26 @@ static struct place *query_location(const char *home, const struct loopback_end 
 
 /* ---- routing ---- */
 
+/*
+ * A server may have been replaced by one on another node. A node that only forwards would never notice, because it
+ * sees neither replies nor refusals. A local sender would notice, but only by a refusal of its first datagram.
+ */
+static bool needs_confirmation(const struct place *p, bool by_lo)
+{
+	return p->is.place == END_ELSEWHERE && !reserve_is_ephemeral(ntohs(p->at.port)) &&
+	       p->settled_ms + LATE_MS <= loop_now() && (!by_lo || p->used_ms + LATE_MS <= loop_now());
+}
+
 /* Look up the receiver's location. A negative answer expires after NOBODY_MS. */
-static struct place *receiver(const char *home, const struct loopback_end *at)
+static struct place *receiver(const char *home, const struct loopback_end *at, bool by_lo)
 {
 	struct place *p = place_find(home, at);
 
-	if (p && p->is.place == END_GONE)
-		return loop_now() - p->used_ms > NOBODY_MS ? NULL : p;
-	if (p && p->is.place != END_HERE)
+	if (p && p->is.place == END_GONE && loop_now() - p->used_ms > NOBODY_MS)
+		p = NULL;
+	if (p ? needs_confirmation(p, by_lo) : by_lo)
+		return query_location(home, at);
+	if (p && p->is.place != END_HERE && p->is.place != END_GONE)
 		p->used_ms = loop_now();
 	return p;
 }
@@ -133,16 +145,6 @@ static void forward_datagram(const struct end *to, const struct packet_frame *f)
 		link_send(to->node, &next);
 }
 
-/*
- * A node that only forwards sees neither replies nor refusals, so it would never notice that the server has been
- * replaced, even by one on this node.
- */
-static bool needs_confirmation(const struct place *p)
-{
-	return p->is.place == END_ELSEWHERE && !reserve_is_ephemeral(ntohs(p->at.port)) &&
-	       p->settled_ms + LATE_MS <= loop_now();
-}
-
 static void route(const struct packet_frame *f, bool by_lo)
 {
 	struct datagram d;
@@ -150,9 +152,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 
 	if (datagram_read(f->data, f->len, &d) < 0)
 		return;
-	to = receiver(f->home, &d.pair.to);
-	if (by_lo ? !to : to && needs_confirmation(to))
-		to = query_location(f->home, &d.pair.to);
+	to = receiver(f->home, &d.pair.to, by_lo);
 	switch (packet_way(END_HERE, to ? to->is.place : END_HERE, by_lo)) {
 	case WAY_NOWHERE:
 		break;

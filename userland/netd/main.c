@@ -238,7 +238,11 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 }
 
 static const struct claims_events claims_events = {
-	.local = warn_loopback_only, .busy = checkpoint_busy, .refused = apps_refuse_port};
+	.local = warn_loopback_only,
+	.busy = checkpoint_busy,
+	.refused = apps_refuse_port,
+	.terminated = fence_terminates,
+};
 
 /* ---- application events ---- */
 

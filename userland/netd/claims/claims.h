@@ -33,6 +33,8 @@ struct claims_events {
 	bool (*busy)(struct netd *n, const char *app);
 	/* A limit prevents `app` from becoming a backend of `port`. */
 	void (*refused)(struct netd *n, const char *app, uint16_t port, const char *why);
+	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */
+	bool (*terminated)(const char *app);
 };
 
 /* Initializes n->claims. Must be called before kddm_start(). */

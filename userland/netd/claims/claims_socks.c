@@ -13,7 +13,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/fence.h"
 
 static struct claims_sock **sock_at(struct claims *c, uint64_t cookie)
 {
@@ -220,12 +219,12 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 
 	/* A terminated application must not take its ports from its replacement. */
 	if (known) {
-		known->seen = !fence_terminates(known->app);
+		known->seen = !c->events->terminated(known->app);
 		known->expected_ms = 0;
 		return;
 	}
 	if (!d->port || closed_recently(c, d->cookie) || !claims_procs_app(d->cgroup, s.app) ||
-	    fence_terminates(s.app))
+	    c->events->terminated(s.app))
 		return;
 	/* Skip client sockets, because no event reports when they close. */
 	if (d->proto == IPPROTO_UDP && (ipaddr_any(&s.addr) || d->rport) && is_ephemeral(d->port) &&

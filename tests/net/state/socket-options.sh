@@ -66,6 +66,8 @@ def tell(what, s):
 def listener(family, address, port):
     s = socket.socket(family, socket.SOCK_STREAM)
     s.setsockopt(SOL, 2, 1)
+    # A buffer that shrinks later drops data within its window, and the client then backs off for a long time.
+    s.setsockopt(SOL, 8, 66666)
     if family == socket.AF_INET6: s.setsockopt(IP6, 26, 1)
     s.bind((address, port))
     s.listen(16)

@@ -169,13 +169,19 @@ void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)
 		ensure_dir(above, &in, last, &h);
 }
 
+static void note_made(struct making *m, const char *name, const struct stat *st)
+{
+	made_files_add(m->images, name, st->st_ino, false);
+	json_array_append_new(m->files, json_string(name));
+}
+
 /* An existing entry is left alone. */
 static void make_link(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	struct stat st;
 
 	if (make_as(above, last, h, 0) == 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		made_files_add(m->images, name, st.st_ino, false);
+		note_made(m, name, &st);
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
@@ -208,9 +214,12 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 			err = errno;
 	}
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		made_files_add(m->images, name, st.st_ino, false); /* a stale FIFO is reused */
+		note_made(m, name, &st);
+	if (err && err != EEXIST && h->closed)
+		return refuse(m, name, strerror(err));
 	if (err != EEXIST || h->closed)
 		return 0; /* CRIU reports the FIFO if it is missing */
+	/* A stale FIFO is reused. */
 	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISFIFO(st.st_mode) ||
 	    st.st_uid != (uid_t)h->uid || pipe_is_used(above, last))
 		return refuse(m, name, "this path is in use by another program on the target node");
@@ -453,7 +462,8 @@ static bool stays_at_home(int images, json_t *o)
 	char name[32];
 
 	snprintf(name, sizeof(name), STREAMS_PIPE, (unsigned int)field_int(o, "inode"));
-	return S_ISFIFO(field_int(o, "mode")) && faccessat(images, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+	return S_ISFIFO(field_int(o, "mode")) && !field_true(o, "closed") &&
+	       faccessat(images, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
 static int make_one(struct making *m, const char *name, json_t *o)

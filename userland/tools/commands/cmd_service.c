@@ -289,6 +289,9 @@ static int await_start(struct netctl *c, json_t **rows)
 
 		if (r != EXIT_OK || !field_equals(json_array_get(*rows, 0), "state", "starting"))
 			return r;
+		if (field_true(json_array_get(*rows, 0), "stale"))
+			return print_error(EXIT_NO_QUORUM, "see `netctl status`, or reload from another node",
+					   "service %s is starting, and this node has no quorum", c->arg[0]);
 		json_decref(*rows);
 		*rows = NULL;
 		usleep(POLL_US);

@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # nodes: 2
-# Verifies that a kill by the OOM killer is named as such, that another kill is not, and that a migration checks
-# the huge pages of its target.
+# Verifies that a kill by the OOM killer is named as such, that another kill is not, that a migration checks
+# the huge pages of its target, and that a container sees its memory limit.
 export CLUSTER=${TEST_TOP:?}/tests/vm/cluster
 . "$TEST_TOP/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/images/lib.sh"
 cluster_up 2
 cluster_form 2
 long_lease
@@ -32,3 +33,10 @@ wait_for "the program has its pages" 60 last_line huge ready
 assert_match "$(on n1 netctl migrate huge n2 --dry-run 2>&1 || :)" 'vm.nr_hugepages: n2: this limit is 0 .* needs 2'
 on n2 sysctl -q vm.nr_hugepages=4
 on n1 netctl migrate huge n2
+
+step "a container sees its memory limit on every node"
+images_begin busybox
+on n1 ssi-run --detach --name limited --memory-max 64M --image oci:/share/layout:busybox sleep 1000
+assert_eq "$(inside limited cat /sys/fs/cgroup/memory.max)" $((64 << 20))
+on n1 netctl migrate limited n2
+assert_eq "$(inside limited cat /sys/fs/cgroup/memory.max)" $((64 << 20))

@@ -14,8 +14,9 @@ PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store)(\.moved|\.bef
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
-# netd's heap has the Raft log since the last snapshot, and each of its 16 worker threads keeps a malloc arena of 1 MB.
-MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 24,
+# netd's heap has the Raft log since the last snapshot. Each of its 16 worker threads has a malloc arena, which stays at
+# its peak of up to 3 MB because netd locks its memory.
+MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 48,
            "megabyte ssi-streams heap": 16, "megabyte ssi-streams other": 8}
 
 

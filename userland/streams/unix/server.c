@@ -139,13 +139,17 @@ const char *server_node(const char *app, const struct streams_name *name)
 
 /* ---- migration ---- */
 
+/* A connection can outlast the socket that this node held for a server that has left. */
 const char *server_lasting_node(const char *app, const char *node, const struct streams_name *name)
 {
 	const char *home = away_app_home_of(app);
+	char path[STREAMS_NAME_MAX + 1] = "";
 
-	return strcmp(node, requests_node) == 0 && (announce_has(home, name) || listeners_have(home, name))
-		       ? home
-		       : node;
+	if (strcmp(node, requests_node))
+		return node;
+	memcpy(path, name->text, name->len);
+	return announce_has(home, name) || listeners_have(home, name) || !home_names_is_served(path) ? home
+												     : node;
 }
 
 static const char *key_of(const struct endpoint *h, char key[KEY_MAX])

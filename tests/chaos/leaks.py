@@ -17,7 +17,7 @@ EXPIRY_SECONDS = 75
 # netd's heap has the Raft log since the last snapshot. Each of its 16 worker threads has a malloc arena, which stays at
 # its peak of up to 3 MB because netd locks its memory.
 MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 48,
-           "megabyte ssi-streams heap": 16, "megabyte ssi-streams other": 8}
+           "megabyte ssi-streams heap": 6, "megabyte ssi-streams other": 8}
 
 
 class Leaks:

@@ -2,6 +2,7 @@
 #include "empty_messages.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -21,6 +22,7 @@ static int load(void)
 		return 0;
 	libbpf_set_print(NULL);
 	loaded = empty_messages__open_and_load();
+	malloc_trim(0); /* libbpf has freed the kernel's BTF */
 	if (!loaded)
 		return -errno;
 	err = empty_messages__attach(loaded);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <unistd.h>
 
 #include <bpf/bpf.h>
@@ -21,6 +22,7 @@ int handshakes_open(void)
 		     : -1;
 
 	handshakes__destroy(skel); /* the link keeps the program loaded */
+	malloc_trim(0);		   /* libbpf has freed the kernel's BTF */
 	return link;
 }
 

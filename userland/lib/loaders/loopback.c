@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_tun.h>
+#include <malloc.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
@@ -95,6 +96,7 @@ static int load(unsigned int index)
 			 "of applications from other home nodes");
 	if (!err)
 		loopback_accept_load();
+	malloc_trim(0); /* libbpf has freed several copies of the kernel's BTF, of 5 MB each */
 	return err;
 }
 

@@ -19,7 +19,7 @@ for n in n1 n2; do
 	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
 done
 cluster_form 2
-[ "${SLOW:-1}" = 1 ] || on n1 netctl set lease_ms 60000
+on n1 netctl set lease_ms 60000 # the application must not be fenced while n1's netd is stopped
 
 state() { [ ! -s "$dir/errors" ] || fail "$(cat "$dir/errors")"; [ -e "$dir/state" ] && read -r -a came <"$dir/state"; }
 # Succeeds once each stream has transferred more data than its buffers can hold.

@@ -15,6 +15,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/memory/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/util/cleanup.h"
@@ -84,6 +85,22 @@ static int pack_directories(struct ckpt_job *j)
 	return err || !j->own_ipc ? err : ckpt_shm_pack(j->dir, j->error);
 }
 
+static int tell_tracker(struct ckpt_job *j, enum tracker_news news)
+{
+	tracker_tell(j->memory, news);
+	return 0;
+}
+
+static int await_tracker(struct ckpt_job *j)
+{
+	struct tracker_totals totals = {0};
+	const int err = tracker_await(j->memory, &totals, j->error);
+
+	j->memory_before = totals.before;
+	j->memory_frozen = totals.frozen;
+	return err;
+}
+
 static int check_ipc_still_empty(struct ckpt_job *j)
 {
 	if (spaces_ipc_empty())
@@ -124,6 +141,7 @@ int ckpt_dump(struct ckpt_job *j)
 
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
+	tracker_prepare_criu(j->memory);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	if (j->fastpath)
@@ -135,15 +153,15 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED);
+	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: tell_tracker(j, TRACKER_FROZEN);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: hide_connections(j); /* first, so that the later steps skip these fds */
-	err = err ?: recheck_frozen(j);
+	err = err ?: recheck_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
-	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: ckpt_events_save(j);
-	err = err ?: pack_directories(j);
+	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
+	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)

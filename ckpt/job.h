@@ -54,10 +54,11 @@ struct ckpt_job {
 	pid_t init;	     /* the application's first process */
 	pid_t root;	     /* root of the images: init, or its child if the target starts its own init */
 	enum ckpt_tcp tcp;
-	bool own_ipc;		   /* the application has a private IPC namespace and /dev/shm */
-	bool fresh_ipc;		   /* dump: the restore will use a fresh IPC namespace */
-	bool fastpath;		   /* dump: hide connections from CRIU; see fastpath.h */
-	bool lazy;		   /* restore: load memory on demand; see lazy.h */
+	bool own_ipc;	/* the application has a private IPC namespace and /dev/shm */
+	bool fresh_ipc; /* dump: the restore will use a fresh IPC namespace */
+	bool fastpath;	/* dump: hide connections from CRIU; see fastpath.h */
+	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see memory/tracker.h */
+	int memory;
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
@@ -73,6 +74,7 @@ struct ckpt_job {
 	/* Results. */
 	int criu_socket;      /* restore, from CKPT_HELD on: connected to CRIU, and hangs up when it exits */
 	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
+	uint64_t memory_before, memory_frozen; /* dump: as in struct tracker_totals */
 	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */
 	/* error message, including CRIU's errors; "" if `reached` aborted the job */
 	char error[CKPT_ERROR_MAX];

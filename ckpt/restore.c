@@ -20,7 +20,6 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
-#include "ckpt/memory/lazy.h"
 #include "ckpt/external/listeners.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
@@ -77,7 +76,7 @@ static long skip_pids_past_self(void)
 /* Patches the images for cases that CRIU would restore incorrectly. */
 static int patch_images(struct ckpt_job *j)
 {
-	int err = (j->lazy ? ckpt_lazy_mark(j->dir) : 0) ?: ckpt_reserved_mark(j->dir);
+	int err = ckpt_reserved_mark(j->dir);
 
 	err = err ?: socket_state_patch(j->dir);
 	err = err ?: (nested_pids() ? 0 : adopt_mark(j->dir, j->root));
@@ -247,6 +246,7 @@ int ckpt_restore(struct ckpt_job *j)
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE);
+	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault();
 	err = err ?: j->reached(j, CKPT_READY);
 	/*

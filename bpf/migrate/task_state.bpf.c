@@ -468,4 +468,18 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 	return 0;
 }
 
+SEC("iter/task_vma")
+int task_flags(struct bpf_iter__task_vma *ctx)
+{
+	struct vm_area_struct *vma = ctx->vma;
+	struct task_vm_flags record;
+
+	if (!vma)
+		return 0;
+	record.start = BPF_CORE_READ(vma, vm_start);
+	record.flags = BPF_CORE_READ(vma, vm_flags);
+	bpf_seq_write(ctx->meta->seq, &record, sizeof(record));
+	return 0;
+}
+
 char _license[] SEC("license") = "GPL";

@@ -125,4 +125,9 @@ struct task_range {
 	__u64 policy_nodes;
 };
 
+/* The output of a separate iterator, for every mapping. It has no kind. */
+struct task_vm_flags {
+	__u64 start, flags;
+};
+
 #endif

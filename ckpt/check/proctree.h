@@ -5,7 +5,7 @@
  * was lost. PIDs are those of the application's PID namespace.
  *
  * Harmless differences are not recorded or not compared: inode numbers (only sharing matters), the command
- * name set by exec, memory (which may be restored lazily), and epoll and inotify state (these count as
+ * name set by exec, memory, and epoll and inotify state (these count as
  * plain files). The thread count is stable because CRIU keeps seizing threads until it finds no new ones. A
  * process killed after that counts as a difference, because the images would resurrect it.
  */

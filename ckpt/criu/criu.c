@@ -134,8 +134,6 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 	rpc_put_int(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
 	rpc_put_int(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
 	rpc_put_int(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
-	if (restore && j->lazy)
-		rpc_put_int(m, CRIU_OPTS_LAZY_PAGES, 1);
 	if (j->root != j->init)
 		rpc_put_int(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
 	for (int i = 0; restore && i < 3; i++) {
@@ -214,6 +212,8 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	setenv(ADOPT_ENV, path, 1);
 	snprintf(path, sizeof(path), "%s/" TERMINALS_FILE, j->dir);
 	setenv(TERMINALS_ENV, path, 1);
+	if (j->memory >= 0)
+		setenv(MEMORY_STREAM_ENV, "1", 1);
 }
 
 /*
@@ -230,17 +230,18 @@ static void reset_oom_score(void)
 
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
 {
-	int fds[5] = {sock};
-	int n = restore ? 4 : 1;
+	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
+	const int n = restore ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;
 
-	for (int i = 1; i < n; i++)
-		fds[i] = j->pipes[i - 1].fd;
-	if (restore && nested_pids())
-		fds[n++] = pidfd_open(getppid(), 0);
+	for (int i = 0; i < 3; i++)
+		fds[PIPE_FD - CRIU_FD + i] = j->pipes[i].fd;
+	fds[WORKER_FD - CRIU_FD] = restore && nested_pids() ? pidfd_open(getppid(), 0) : -1;
+	fds[MEMORY_STREAM_FD - CRIU_FD] = j->memory;
 	for (int i = 0; i < n; i++)
 		fds[i] = fcntl(fds[i], F_DUPFD, 20);
 	for (int i = 0; i < n; i++)
-		dup2(fds[i], CRIU_FD + i);
+		if (dup2(fds[i], CRIU_FD + i) < 0)
+			close(CRIU_FD + i);
 	close_range((unsigned int)(CRIU_FD + n), ~0U, 0);
 	signal(SIGPIPE, SIG_DFL);
 	if (restore)

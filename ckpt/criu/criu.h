@@ -37,6 +37,10 @@
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 
+/* If this variable is set in a restore, CRIU has the memory stream (memory/stream.h) as this fd. */
+#define MEMORY_STREAM_ENV "SSI_MEMORY_STREAM"
+#define MEMORY_STREAM_FD  8
+
 #define CRIU_GHOST_LIMIT (1U << 30) /* bytes of a deleted file that a dump copies into the images */
 
 struct criu {

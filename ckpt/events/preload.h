@@ -11,7 +11,7 @@
 #define EVENTS_SAVE_ENV	     "SSI_EVENTS_SAVE" /* dump: the image directory */
 #define EVENTS_LOAD_ENV	     "SSI_EVENTS_LOAD" /* restore: the image directory */
 
-/* An array of struct blocked_call; see ckpt/preload/blocked_calls.h. */
+/* An array of struct blocked_call; see ckpt/events/blocked_calls.h. */
 #define BLOCKED_CALLS_FILE "blocked-calls"
 /* An array of struct timer_signal: the timers that expired after CRIU had saved the pending signals. */
 #define TIMER_SIGNALS_FILE "timer-signals"

@@ -218,7 +218,7 @@ int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_
 	pid_t pid;
 
 	if (p != MAP_FAILED)
-		p->job = (struct ckpt_job){.criu = criu, .preload = preload, .dir = IMAGES};
+		p->job = (struct ckpt_job){.criu = criu, .preload = preload, .dir = IMAGES, .memory = -1};
 	pid = p == MAP_FAILED || enter_mount_namespace(criu) < 0 || unshare(CLONE_NEWPID) < 0 ? -1 : fork();
 	if (pid < 0) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot start the test: %s", strerror(errno));

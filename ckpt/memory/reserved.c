@@ -15,7 +15,6 @@
 
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/fixups.h"
-#include "ckpt/memory/pagemap.h"
 #include "userland/lib/util/cleanup.h"
 
 #define LARGE (1ULL << 30) /* bytes; smaller mappings are left alone */
@@ -74,9 +73,8 @@ static int put_message(FILE *to, struct rpc_reader message)
 	return err ?: changed;
 }
 
-static int patch_mm_image(void *arg, int dir, int pid)
+static int patch_mm_image(int dir, const char *name)
 {
-	char name[32];
 	_free_ unsigned char *data = NULL;
 	_free_ char *text = NULL;
 	struct rpc_reader mm;
@@ -84,7 +82,6 @@ static int patch_mm_image(void *arg, int dir, int pid)
 	FILE *to;
 	int err;
 
-	snprintf(name, sizeof(name), "mm-%d.img", pid);
 	err = criu_image_only(dir, name, CRIU_IMAGE_MM, &data, &mm);
 	if (err)
 		return err;
@@ -97,9 +94,23 @@ static int patch_mm_image(void *arg, int dir, int pid)
 	return err > 0 ? criu_image_replace_only(dir, name, CRIU_IMAGE_MM, text, len) : err;
 }
 
+static int is_mm_image(const struct dirent *e)
+{
+	int pid, end = 0;
+
+	return sscanf(e->d_name, "mm-%d.img%n", &pid, &end) == 1 && end && !e->d_name[end];
+}
+
 int ckpt_reserved_mark(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_free_ struct dirent **list = NULL;
+	const int n = dir < 0 ? -1 : scandirat(dir, ".", &list, is_mm_image, NULL);
+	int err = n < 0 ? -errno : 0;
 
-	return dir < 0 ? -errno : pagemap_each(dir, patch_mm_image, NULL);
+	for (int i = 0; i < n; i++) {
+		err = err ?: patch_mm_image(dir, list[i]->d_name);
+		free(list[i]);
+	}
+	return err;
 }

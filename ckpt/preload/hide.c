@@ -30,8 +30,7 @@ static struct {
 	size_t next; /* index in the image's fds */
 } listing;
 
-/* Returns the PID if `dir` is /proc/PID followed by `rest`, and 0 otherwise. */
-static pid_t process_of(int dir, const char *rest)
+pid_t hide_process_of(int dir, const char *rest)
 {
 	char path[32], link[64] = "";
 	int pid, end = 0;
@@ -71,7 +70,7 @@ EXPORTED DIR *fdopendir(int fd)
 
 	real = real ?: (DIR * (*)(int)) dlsym(RTLD_NEXT, "fdopendir");
 	d = real(fd);
-	pid = d && criu_get_image_dir ? process_of(fd, "/fd") : 0;
+	pid = d && criu_get_image_dir ? hide_process_of(fd, "/fd") : 0;
 	if (pid && pid != getpid())
 		begin_listing(d, nested_pid_inner(pid));
 	return d;
@@ -113,7 +112,7 @@ int hide_open_fdinfo(int dir, const char *path)
 
 	if (!fastpath_count(&image, FASTPATH_ENTRY) || sscanf(path, "fdinfo/%d", &key.fd) != 1)
 		return -1;
-	key.pid = process_of(dir, "");
+	key.pid = hide_process_of(dir, "");
 	set = key.pid ? bsearch(&key, image.epoll, fastpath_count(&image, FASTPATH_EPOLL), sizeof(key),
 				by_file)
 		      : NULL;

@@ -15,6 +15,7 @@
 
 #include "ckpt/criu/criu.h"
 #include "ckpt/events/proc_files.h"
+#include "ckpt/preload/memory.h"
 #include "ckpt/preload/peers.h"
 #include "ckpt/task/restore.h"
 #include "userland/lib/util/cleanup.h"
@@ -69,7 +70,8 @@ static int resume_late(int pid)
 	char error[CKPT_ERROR_MAX];
 
 	if (state == PENDING) {
-		state = proc_files_open(criu_get_image_dir(), error) ||
+		state = memory_place(criu_get_image_dir(), error) ||
+					proc_files_open(criu_get_image_dir(), error) ||
 					tasks_restore(criu_get_image_dir(), error)
 				? FAILED
 				: RESTORED;

@@ -30,6 +30,7 @@
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/hide.h"
+#include "ckpt/preload/memory.h"
 #include "ckpt/preload/mqueue.h"
 #include "ckpt/preload/sockets.h"
 
@@ -226,12 +227,12 @@ static int open_master(int dir, const char *path, const char *dot, int flags)
 EXPORTED int openat64(int dir, const char *path, int flags, ...)
 {
 	const char *dot = number_in(path);
-	int fdinfo = hide_open_fdinfo(dir, path);
+	int fd = hide_open_fdinfo(dir, path);
 	mode_t mode = 0;
 	va_list more;
 
-	if (fdinfo >= 0)
-		return fdinfo;
+	if (fd >= 0 || memory_open_smaps(dir, path, &fd))
+		return fd;
 	if (strncmp(path, MQUEUE_PREFIX, strlen(MQUEUE_PREFIX)) == 0)
 		return mqueue_open(path, flags);
 	if (dot)
@@ -241,5 +242,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		mode = va_arg(more, mode_t);
 		va_end(more);
 	}
-	return (int)syscall(SYS_openat, dir, path, flags, mode);
+	fd = (int)syscall(SYS_openat, dir, path, flags, mode);
+	memory_opened(path);
+	return fd;
 }

@@ -8,33 +8,13 @@
 
 #include <elf.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
 
 #include "ckpt/events/preload.h"
 
 #define EXPORTED __attribute__((visibility("default")))
-
-void tracee_save(const char *file, const void *record, size_t size)
-{
-	const char *dir = getenv(EVENTS_SAVE_ENV);
-	char path[PATH_MAX];
-	int fd;
-
-	if (!dir)
-		return;
-	snprintf(path, sizeof(path), "%s/%s", dir, file);
-	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
-	/* If the directory is full, CRIU fails as well. */
-	if (fd < 0 || write(fd, record, size) < 0)
-		perror(path);
-	if (fd >= 0)
-		close(fd);
-}
 
 /*
  * In a dump, CRIU passes on a signal only while it waits for its interrupt to stop the thread. The kernel

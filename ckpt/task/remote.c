@@ -86,7 +86,6 @@ static int general_registers(pid_t tid, enum __ptrace_request request, struct us
 	return registers(tid, request, NT_PRSTATUS, regs, &size);
 }
 
-/* Unlike /proc/PID/mem, these calls wait for a page that is restored lazily. */
 static bool copy(pid_t tid, bool write, unsigned long address, void *data, size_t size)
 {
 	struct iovec here = {data, size}, there = {(void *)address, size};

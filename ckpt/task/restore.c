@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/bpf.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -45,15 +44,6 @@ static int load_saved(struct restore *s, int images)
 	return err;
 }
 
-static int open_program(unsigned int id)
-{
-	union bpf_attr attr;
-
-	memset(&attr, 0, sizeof(attr));
-	attr.prog_id = id;
-	return (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &attr, sizeof(attr));
-}
-
 /* The supervisor has loaded the programs before the freeze. */
 static int open_readers(struct restore *s, int images)
 {
@@ -63,8 +53,8 @@ static int open_readers(struct restore *s, int images)
 	if (readlinkat(images, TASKS_READERS_LINK, ids, sizeof(ids) - 1) < 0 ||
 	    sscanf(ids, "%u %u", &threads, &ranges) != 2)
 		return -ENOENT;
-	s->read_threads = open_program(threads);
-	s->read_ranges = open_program(ranges);
+	s->read_threads = tasks_open_program(threads);
+	s->read_ranges = tasks_open_program(ranges);
 	return s->read_threads < 0 || s->read_ranges < 0 ? -errno : 0;
 }
 

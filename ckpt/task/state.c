@@ -55,8 +55,17 @@ void tasks_free(struct tasks *all)
 
 /* ---- reading from the kernel ---- */
 
-/* Returns an fd or -1. CRIU does not have libbpf. */
-static int open_iterator(int program, pid_t pid)
+/* CRIU does not have libbpf. */
+int tasks_open_program(unsigned int id)
+{
+	union bpf_attr attr;
+
+	memset(&attr, 0, sizeof(attr));
+	attr.prog_id = id;
+	return (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &attr, sizeof(attr));
+}
+
+int tasks_open_iterator(int program, pid_t pid)
 {
 	union bpf_iter_link_info of = {.task = {.pid = (__u32)pid}};
 	_close_ int link = -1;
@@ -99,7 +108,7 @@ static size_t take_record(struct tasks *all, const void *record, size_t len)
 
 int tasks_read(struct tasks *all, int program, pid_t pid)
 {
-	_close_ int list = open_iterator(program, pid);
+	_close_ int list = tasks_open_iterator(program, pid);
 	_Alignas(__u64) char buffer[READ_BYTES];
 	size_t len = 0;
 	ssize_t n;

@@ -43,6 +43,10 @@ void tasks_add_directory(struct tasks *all, pid_t tid, const char *path);
 void tasks_free(struct tasks *all);
 #define _tasks_ __attribute__((cleanup(tasks_free))) struct tasks
 
+/* These return an fd or -1. `pid` is as for tasks_read(). */
+int tasks_open_program(unsigned int id);
+int tasks_open_iterator(int program, pid_t pid);
+
 /*
  * Adds the output of a BPF program (lib/loaders/task_state.h) for one process, or for all processes in the
  * caller's PID namespace if `pid` is 0. Returns 0 or -errno.

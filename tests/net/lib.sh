@@ -119,6 +119,8 @@ cluster_form()
 {
 	local n=${1:-${NODES:-3}} i
 	on n1 netctl init ${BEARER:+--bearer "$BEARER"}
+	# The guests' netd does not inherit NETD_VERIFY; see tests/net/cluster.
+	[[ $CLUSTER != */vm/cluster || ${NETD_VERIFY-1} != 1 ]] || on n1 netctl set verify on >/dev/null
 	for ((i = 2; i <= n; i++)); do
 		on n1 netctl token | on "n$i" netctl join 10.77.0.1 ${BEARER:+--bearer "$BEARER"} --token-file -
 	done

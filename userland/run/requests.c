@@ -87,7 +87,7 @@ static json_t *run_hello(const char *name)
 	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack("{s{ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-			 "sb sb sb si sb sb sb sO* sO* sO* sO* ss*}}",
+			 "sb sb sb si sb sb sb sb sO* sO* sO* sO* ss*}}",
 			 "hello", "name", name, "state", run_state_name(run.state), "pid", run.pid, "main",
 			 run.main_pid, "cgroup_id", (json_int_t)run.space.cgroup_id, "cgroup",
 			 run.space.cgroup, "uid", (int)run.opts.uid, "gid", (int)run.opts.gid, "cmd",
@@ -97,8 +97,8 @@ static json_t *run_hello(const char *name)
 			 (json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early",
 			 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1,
 			 "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
-			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "unix_peers", 1, "rules",
-			 run.opts.rules, "image", run.opts.image, "settings",
+			 "weight", run.opts.weight, "record", 1, "fastpath", 1, "unix_peers", 1,
+			 "memory_stream", 1, "rules", run.opts.rules, "image", run.opts.image, "settings",
 			 json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
 			 run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL);
 }
@@ -336,6 +336,9 @@ static const struct {
 	{"pause", freeze_app},
 	{"unpause", freeze_thaw},
 	{"round", migrate_round},
+	{"memory-track", migrate_memory_track},
+	{"memory-round", migrate_memory_round},
+	{"memory-recv", migrate_memory_recv},
 	{"notice", notice_tell},
 	{"still", freeze_still},
 };

@@ -35,7 +35,7 @@ printed() { grep -Eq "$1" "$TMP/out" || fail "'$1' is missing from: $(cat "$TMP/
 
 step "state that is migrated"
 ballast=0
-! full || ballast=48 # enough for a lazy restore
+! full || ballast=48 # enough for the memory stream
 start migrated
 ballast=0
 for node in n2 n1; do

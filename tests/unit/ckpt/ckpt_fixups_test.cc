@@ -55,7 +55,6 @@ class Reserved : public PatchedImages {
 	/* Writes mm-2.img with these mappings and returns its contents. */
 	string mm(const string &mappings)
 	{
-		put(name(top, "pagemap", 2), "");
 		put(name(top, "mm", 2), image(KIND_MM, {fields({{1, 7}}) + mappings + fields({{15, 3}})}));
 		return got(name(top, "mm", 2));
 	}

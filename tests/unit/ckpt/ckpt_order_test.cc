@@ -18,7 +18,7 @@ extern "C" {
 #include "ckpt/events/events.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
-#include "ckpt/memory/lazy.h"
+#include "ckpt/memory/tracker.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/processes.h"
@@ -121,9 +121,16 @@ int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
-int ckpt_lazy_mark(const char *)
+void tracker_prepare_criu(int)
 {
-	return step("lazy memory");
+}
+void tracker_tell(int, enum tracker_news news)
+{
+	step(news == TRACKER_FROZEN ? "tracker: frozen" : "tracker: dumped");
+}
+int tracker_await(int, struct tracker_totals *, char[CKPT_ERROR_MAX])
+{
+	return step(done.back() == "shared memory" ? "the last pages" : "the plan");
 }
 int ckpt_reserved_mark(const char *)
 {
@@ -274,7 +281,8 @@ class Order : public ::testing::Test {
 	{
 		j.dir = "/images";
 		j.data = dirs;
-		j.copy_data = j.own_ipc = j.fresh_ipc = j.lazy = true;
+		j.copy_data = j.own_ipc = j.fresh_ipc = true;
+		j.memory = -1;
 		j.streams = "app";
 		j.init = j.root = 2;
 		j.reached = reached;
@@ -294,7 +302,8 @@ class Order : public ::testing::Test {
 			std::vector<std::string> some(steps.begin(), steps.begin() + (long)i + 1);
 
 			/* These steps cannot fail the job. */
-			if (steps[i] == "prepared" || steps[i] == "links again" || steps[i] == "windows")
+			if (steps[i] == "prepared" || steps[i] == "links again" || steps[i] == "windows" ||
+			    steps[i].rfind("tracker:", 0) == 0)
 				continue;
 			done.clear();
 			fails = steps[i];
@@ -307,9 +316,10 @@ class Order : public ::testing::Test {
 
 TEST_F(Order, DumpSteps)
 {
-	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "block loopback", "frozen",
-		"the IPC namespace is empty", "files", "who was called", CRIU_WRITTEN, "directories",
-		"their names", "shared memory", "word: held"},
+	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "tracker: frozen",
+		"block loopback", "frozen", "the IPC namespace is empty", "files", "who was called",
+		"the plan", CRIU_WRITTEN, "tracker: dumped", "directories", "their names", "shared memory",
+		"the last pages", "word: held"},
 	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
 }
 
@@ -319,7 +329,6 @@ TEST_F(Order, RestoreSteps)
 		"CRIU starts",
 		"word: ready",
 		"shared memory",
-		"lazy memory",
 		"reserved memory",
 		"orphans",
 		"timers",

@@ -123,6 +123,7 @@ class Criu : public ::testing::Test {
 		is_missing = false;
 		points = {CRIU_SET_UP, "network-lock", CRIU_ALL_STOPPED, CRIU_WRITTEN, "network-unlock"};
 		j.criu = "criu";
+		j.memory = -1;
 		j.dir = images.c_str();
 		for (int i = 0; i < 3; i++)
 			j.pipes[i].fd = i;

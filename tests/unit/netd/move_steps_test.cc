@@ -11,6 +11,7 @@
 #include <vector>
 
 extern "C" {
+#include "userland/netd/moves/move_memory.h"
 #include "userland/netd/moves/move_source.h"
 }
 
@@ -57,6 +58,8 @@ STEP(files, nullptr, "no files");
 STEP(streams_there, nullptr, nullptr);
 STEP(streams_here, nullptr, nullptr);
 STEP(prepare, nullptr, nullptr);
+STEP(memory_stream, nullptr, "no stream");
+STEP(memory_track, nullptr, "no tracker");
 STEP(rounds, nullptr, "no rounds");
 STEP(limit, nullptr, "too long");
 STEP(notice, nullptr, nullptr);
@@ -136,7 +139,7 @@ void kddm_wait_applied(struct kddm *, uint64_t, const uint32_t *, size_t, unsign
 {
 }
 void move_rounds_run(struct netd *, const char *, uint64_t, uint32_t, struct move_bulk *, uint64_t, bool,
-		     move_rounds_done_fn *, void *)
+		     bool, move_rounds_done_fn *, void *)
 {
 }
 
@@ -192,6 +195,8 @@ TEST_F(MoveSteps, RunInOrder)
 						   "streams_there",
 						   "streams_here",
 						   "prepare",
+						   "memory_stream",
+						   "memory_track",
 						   "rounds",
 						   "limit",
 						   "notice",

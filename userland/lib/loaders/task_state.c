@@ -5,14 +5,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include <bpf/bpf.h>
+
 #include "bpf/migrate/task_state.h"
 #include "task_state.lskel.h"
 #include "userland/lib/loaders/light_skeleton.h"
 
+static struct task_state *loaded;
+
 int task_readers_load(struct task_readers *readers)
 {
-	static struct task_state *loaded;
-
 	loaded = loaded ?: light_skeleton_load(task_state);
 	if (!loaded)
 		return -errno;
@@ -20,4 +22,14 @@ int task_readers_load(struct task_readers *readers)
 		*readers = (struct task_readers){loaded->progs.task_threads.prog_fd,
 						 loaded->progs.task_ranges.prog_fd};
 	return 0;
+}
+
+unsigned int task_flags_reader(void)
+{
+	struct bpf_prog_info info = {0};
+	__u32 size = sizeof(info);
+
+	if (task_readers_load(NULL) < 0)
+		return 0;
+	return bpf_prog_get_info_by_fd(loaded->progs.task_flags.prog_fd, &info, &size) ? 0 : info.id;
 }

@@ -13,5 +13,7 @@ struct task_readers {
  * loaded. `readers` may be NULL. Returns 0 or -errno.
  */
 int task_readers_load(struct task_readers *readers);
+/* Returns the ID of the iterator over the flags of all mappings, or 0. */
+unsigned int task_flags_reader(void);
 
 #endif

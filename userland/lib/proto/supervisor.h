@@ -51,6 +51,7 @@
  *   fastpath   it can restore the images of the fast path (ckpt/fastpath/fastpath.h). `check` sets
  *              this field if that path pays, and ready and dump take it to allow the path.
  *   groups     it can restore multicast group memberships
+ *   memory_stream  the `memory-recv` request
  *   permits    "permit" in resume
  *   program    "program" in recv and load, "external" in ready and dump, and "both"
  *   record     the images contain the start record (run/app/start_record.h); the `weight` and
@@ -132,8 +133,7 @@
  * ---------------------------------------------
  *
  * check  streams?, notes?  (running)
- *     Checks whether the application can be migrated. If memory from the previous migration is
- *     still being restored, waits up to 50 s first. With `streams`, ssi-streams may split
+ *     Checks whether the application can be migrated. With `streams`, ssi-streams may split
  *     connections across nodes (lib/proto/streams.h). Reply:
  *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
  *       parted     in the same format, what would block the migration without `streams`
@@ -143,7 +143,8 @@
  *       conns      format in which ssi_core can export its connections, or 0 if it cannot
  *       conns_why  the reason if `conns` is 0
  *       memory     memory size in bytes
- *       tracks     true if dirty pages can be tracked, so that pre-copy is possible
+ *       tracks     true if CRIU can track dirty pages, so that its pre-dumps are possible
+ *       memory_stream  only if the memory stream pays: {"pipes","alone"}, as `ready` would reply
  *       notices    number of processes subscribed to notices (lib/proto/notice.h)
  *
  * notice  what, node, limit_ms  (running)
@@ -158,6 +159,16 @@
  *     gives the number of iterations), with `thaw`, or after 11 minutes without a request. With
  *     `keep`, used for checkpoints, there is no fd and the images stay in `dir`. CRIU is killed if
  *     it holds the application for `limit_ms` without making progress. Reply: {"bytes"}.
+ *
+ * memory-track  dir, verify + fd  (running)
+ *     Starts the tracker (ckpt/memory/tracker.h), which writes the memory stream to the fd. `ready` and
+ *     `dump` must then have "memory_stream". With `verify`, the target compares all pages in the freeze.
+ *     The tracker ends with the migration, or when the requester disconnects before the freeze.
+ *
+ * memory-round  (running, after `memory-track`)
+ *     Sends the pages that have changed, and may overlap with `round`. Reply: {"bytes","ms"}, the bytes
+ *     that changed meanwhile in "left", and the memory that is left to CRIU in "untracked". After
+ *     `ready`, the tracker continues without requests.
  *
  * ready  dir, criu, rounds?  (running)
  *     Optional. Starts CRIU in advance, so that a dump to `dir` can freeze the application at once.
@@ -177,6 +188,8 @@
  *     requester disconnects. The fd is the stream for `send`; everything except the end of the
  *     transfer is written to it as soon as it is available.
  *     Reply: {"frozen_at_ms","bytes","sockets"}.
+ *     With the memory stream, the reply also has its total in "memory_stream_bytes", and in
+ *     "followed_bytes" the part between the last `memory-round` and the freeze.
  *     The optional field "notes" lists state that was found during the freeze and is not migrated.
  *
  * send  dir + optional fd  (frozen)
@@ -190,12 +203,15 @@
  * Requests: target of a migration or restore
  * ------------------------------------------
  *
- * recv  dir, criu?, rounds?, more?, pipes?, memory? + fd  (waiting, or moved for a migration back)
+ * memory-recv  dir, criu, pipes + fd  (as for `recv`)
+ *     Starts CRIU, which reads the memory stream from the fd. It takes the options of the final `recv`,
+ *     which must repeat them. The source learns of later failures through the stream.
+ *
+ * recv  dir, criu?, rounds?, more?, pipes? + fd  (waiting, or moved for a migration back)
  *     Reads images from the stream. If `criu` is given, CRIU starts during the transfer. `rounds`
  *     is the number of pre-copy iterations already received. `more` marks this transfer as another
  *     iteration instead of the final images. `pipes` comes from `ready`; if it is given, the event
- *     "restorer" reports when CRIU is waiting for the images. `memory` is the memory size in bytes;
- *     much of a large memory may be restored lazily after `resume`. Reply: {"bytes"}.
+ *     "restorer" reports when CRIU is waiting for the images. Reply: {"bytes"}.
  *
  * restore  dir, criu, connect?, data_recorded?
  *     Restores the processes and leaves them stopped. `connect` also restores the connections of a

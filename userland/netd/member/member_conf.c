@@ -52,6 +52,8 @@ unsigned int member_conf_uint(struct member *m, const char *key, unsigned int ab
 }
 
 static const char *const balance_words[] = {"off", "advise", "on"};
+static const char *const memory_words[] = {"auto", "criu"};
+static const char *const switch_words[] = {"off", "on"};
 
 static const struct member_setting settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
@@ -66,6 +68,10 @@ static const struct member_setting settings[] = {
 	 "how long a migration or checkpoint waits for programs that asked to prepare for it", NULL},
 	{"pause_ms", 1000, 3600000, 30000, false,
 	 "how long a program may stay frozen without progress in a migration, checkpoint or restore", NULL},
+	{"memory", 0, 1, 0, false, "who copies large memory in a migration: auto (netssi, if it can) or criu",
+	 memory_words},
+	{"verify", 0, 1, 0, false, "on: a migration compares the copy with the original during the freeze",
+	 switch_words},
 	{"share_forget_ms", 1000, 3600000, 120000, false,
 	 "time after which a backend stops socket lookups for hash buckets where it has no "
 	 "connections",

@@ -15,7 +15,7 @@
 #include "move_converge.h"
 #include "move_groups.h"
 #include "move_split.h"
-#include "move_fastpath.h"
+#include "move_memory.h"
 #include "move_source.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/apps/constraints.h"
@@ -219,6 +219,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(lost, "remedy"));
 	json_decref(lost);
 	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
+	move_memory_choose(s, answer);
 	move_estimate_begin(s, json_object_get(answer, "speed"));
 	json_array_append_new(s->refusals, move_estimate_check(s));
 	if (json_array_size(s->refusals))
@@ -335,7 +336,7 @@ const struct step source_prepare = {.begin = prepare, .done = prepared};
  */
 static bool is_untracked(const struct move_source *s)
 {
-	return !s->tracks && move_converge(s->memory, NULL, 0) == ENOUGH_NOT;
+	return !s->tracks && !s->memory_stream && move_converge(s->memory, NULL, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
@@ -346,6 +347,8 @@ static bool rounds(void *arg)
 	bool data = here->data && !*here->data_node;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
+	if (s->memory_stream)
+		return move_steps_rounds(s, 0, data);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
@@ -488,12 +491,7 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_stream(s, "move-image",
-				 json_pack("{ss sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id",
-					   (json_int_t)s->id, "ahead", 1, "conns", s->conns.apart, "alone",
-					   s->alone, "memory", (json_int_t)s->memory, "pipes", s->pipes,
-					   "sockets", move_fastpath_sockets(s->checked), "executed",
-					   json_object_get(s->checked, "executed")));
+	return move_steps_stream(s, "move-image", move_source_restore_terms(s, s->pipes, true));
 }
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};

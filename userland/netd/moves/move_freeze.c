@@ -11,6 +11,7 @@
 #include "move_images.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/sockdiag.h"
@@ -159,6 +160,8 @@ static bool dumped(void *arg, json_t *answer)
 	move_check_add_notes(s->checked, answer);
 	s->dumped = json_copy(answer);
 	json_object_del(s->dumped, "state");
+	s->sent.bytes += (uint64_t)field_int(answer, "followed_bytes");
+	json_object_del(s->dumped, "followed_bytes");
 	return true;
 }
 

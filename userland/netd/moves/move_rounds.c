@@ -25,6 +25,9 @@ struct move_rounds {
 	struct move_bulk *bulk;
 	uint64_t sent[ROUNDS_MAX];
 	unsigned int n, pending;
+	bool memory_stream;   /* each iteration includes a round of the tracker */
+	uint64_t memory_left; /* what the freeze would send of the memory after that round */
+	uint64_t memory_sent;
 	bool data;		    /* the application has --data directories, whose size is unknown */
 	bool momentary;		    /* see struct move_sent */
 	char here[200], there[200]; /* error messages from the source and the target */
@@ -34,10 +37,24 @@ struct move_rounds {
 
 static void rounds_next(struct move_rounds *r);
 
+static bool has_images(const struct move_rounds *r)
+{
+	return r->memory || r->data;
+}
+
+/* The tracker measures its part. For the images, the last iteration predicts the next. */
+static uint64_t expected_rest(const struct move_rounds *r)
+{
+	const uint64_t left = move_converge_left(r->sent, r->n);
+
+	return (left ? left - r->memory_sent : 0) + r->memory_left;
+}
+
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
 	struct move_sent sent = {.rounds = r->n,
-				 .left = move_converge_left(r->sent, r->n),
+				 .image_rounds = has_images(r) ? r->n : 0,
+				 .left = expected_rest(r),
 				 .end = move_converge_name(end),
 				 .momentary = r->momentary};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
@@ -99,11 +116,32 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_rounds *r = arg;
 
-	r->sent[r->n] = (uint64_t)field_int(ok, "bytes");
-	r->momentary = field_int(error, "code") == SUPERVISOR_CALLED;
-	if (status < 0 || error)
+	r->sent[r->n] += (uint64_t)field_int(ok, "bytes");
+	r->momentary |= field_int(error, "code") == SUPERVISOR_CALLED;
+	if ((status < 0 || error) && !*r->here)
 		snprintf(r->here, sizeof(r->here), "%s", answer_why(status, error));
 	rounds_answered(r);
+}
+
+static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_rounds *r = arg;
+
+	r->memory_sent = (uint64_t)field_int(ok, "bytes");
+	r->memory_left = (uint64_t)(field_int(ok, "left") + field_int(ok, "untracked"));
+	rounds_sent(r, status, ok, error);
+}
+
+static void memory_round(struct move_rounds *r)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
+
+	r->pending++;
+	if (k)
+		supervisor_call(k, json_pack("{ss}", "op", "memory-round"), -1, MOVE_ROUND_MS, memory_sent,
+				r);
+	else
+		memory_sent(r, -ENOTCONN, NULL, NULL);
 }
 
 static void rounds_received(void *arg, int status, json_t *answer)
@@ -125,10 +163,10 @@ static void rounds_stream(void *arg, int status, int fd)
 	if (status < 0 || !k) {
 		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
 			 answer_why(status < 0 ? status : -ENOTCONN, NULL));
-		rounds_end(r, ENOUGH_NOT);
+		rounds_answered(r);
 		return;
 	}
-	r->pending = 2;
+	r->pending++;
 	request = json_pack("{ss sI si}", "app", r->app, "id", (json_int_t)r->id, "round", (int)r->n + 1);
 	peer_call(r->netd->peers, r->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
 	json_decref(request);
@@ -142,7 +180,7 @@ static void rounds_stream(void *arg, int status, int fd)
 
 static void rounds_next(struct move_rounds *r)
 {
-	enum enough e = move_converge(r->data ? UINT64_MAX : r->memory, r->sent, r->n);
+	enum enough e = move_converge(r->data || r->memory_stream ? UINT64_MAX : r->memory, r->sent, r->n);
 	struct move_value m;
 	json_t *hello;
 
@@ -154,13 +192,20 @@ static void rounds_next(struct move_rounds *r)
 		rounds_end(r, e);
 		return;
 	}
+	r->pending = 1;
+	if (r->memory_stream)
+		memory_round(r);
+	if (!has_images(r)) {
+		rounds_answered(r);
+		return;
+	}
 	hello = json_pack("{ss sI si}", "app", r->app, "id", (json_int_t)r->id, "round", (int)r->n + 1);
 	move_bulk_open(r->netd, r->bulk, r->dst, "move-image", hello, rounds_stream, r);
 	json_decref(hello);
 }
 
 void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, struct move_bulk *bulk,
-		     uint64_t memory, bool data, move_rounds_done_fn *done, void *arg)
+		     uint64_t memory, bool memory_stream, bool data, move_rounds_done_fn *done, void *arg)
 {
 	struct move_rounds *r = calloc(1, sizeof(*r));
 	struct move_sent none = {.end = ""};
@@ -174,6 +219,7 @@ void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst,
 	r->dst = dst;
 	r->bulk = bulk;
 	r->memory = memory;
+	r->memory_stream = memory_stream;
 	r->data = data;
 	r->done = done;
 	r->arg = arg;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "move_fastpath.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/losses.h"
@@ -129,10 +130,21 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_object_set_new(request, "streams", json_boolean(s->streams));
 	json_object_set_new(request, "pending", json_boolean(s->localhost.pending));
 	json_object_set_new(request, "to", json_string(move_source_target(s)));
-	json_object_set_new(request, "rounds", json_integer(s->sent.rounds));
+	json_object_set_new(request, "rounds", json_integer(s->sent.image_rounds));
+	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
 	json_object_set_new(request, "external", move_program_external(s->program));
 	return request;
+}
+
+/* Only release 0.2 reads "memory". */
+json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead)
+{
+	return json_pack("{ss sI sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id,
+			 "group", (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone",
+			 s->alone, "memory", (json_int_t)s->memory, "pipes", pipes, "sockets",
+			 move_fastpath_sockets(s->checked), "executed",
+			 json_object_get(s->checked, "executed"));
 }
 
 void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done)

@@ -53,8 +53,9 @@ struct move_source {
 	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
-	uint64_t memory;		       /* the application's memory size in bytes */
-	struct move_sent sent;		       /* pre-copy statistics */
+	bool memory_stream;    /* the large mappings have a stream of their own; see move_memory.h */
+	uint64_t memory;       /* the application's memory size in bytes */
+	struct move_sent sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
 	struct move_bulk bulk;
@@ -108,6 +109,8 @@ uint64_t move_source_reads(struct move_source *s);
 
 /* Build the supervisor request "ready" or "dump". Both take the same arguments. */
 json_t *move_source_images(struct move_source *s, const char *op);
+/* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. See peer.h for `ahead`. */
+json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead);
 
 /* These take a reference, which the callback must drop. */
 void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done);

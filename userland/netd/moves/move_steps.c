@@ -4,6 +4,7 @@
  * the outcome; see move_outcome.c.
  */
 #include "move_fastpath.h"
+#include "move_memory.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -32,15 +33,17 @@ static const struct step *const steps[] = {
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */
 	&source_streams_there,
-	&source_streams_here, /* start ssi-streams */
-	&source_prepare,      /* the target provides a supervisor that waits for images */
-	&source_fastpath,     /* with many connections: both nodes agree to the fast path */
-	&source_rounds,	      /* pre-copy most of the memory (move_rounds.c) */
-	&source_limit,	      /* enforce --max-pause with what is known now */
-	&source_notice,	      /* notify the processes so that they can prepare */
-	&source_ready,	      /* start CRIU on the source */
-	&source_stream,	      /* open the image stream, which starts CRIU on the target */
-	&source_await,	      /* wait until the target's CRIU is ready */
+	&source_streams_here,  /* start ssi-streams */
+	&source_prepare,       /* the target provides a supervisor that waits for images */
+	&source_fastpath,      /* with many connections: both nodes agree to the fast path */
+	&source_memory_stream, /* with large mappings: start CRIU on the target (move_memory.h) */
+	&source_memory_track,  /* start the tracker */
+	&source_rounds,	       /* pre-copy most of the memory (move_rounds.c) */
+	&source_limit,	       /* enforce --max-pause with what is known now */
+	&source_notice,	       /* notify the processes so that they can prepare */
+	&source_ready,	       /* start CRIU on the source */
+	&source_stream,	       /* open the image stream, which starts CRIU on the target */
+	&source_await,	       /* wait until the target's CRIU is ready */
 	/* move_freeze.c: the freeze. */
 	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,	      /* put the ports on hold in one log entry */
@@ -119,6 +122,7 @@ static void rounds_done(void *arg, const struct move_sent *sent, const char *err
 
 bool move_steps_rounds(struct move_source *s, uint64_t memory, bool data)
 {
-	move_rounds_run(s->netd, s->app, s->id, s->dst, &s->bulk, memory, data, rounds_done, s);
+	move_rounds_run(s->netd, s->app, s->id, s->dst, &s->bulk, memory, s->memory_stream, data, rounds_done,
+			s);
 	return true;
 }

@@ -126,6 +126,41 @@ static struct move_target *target_of(struct netd *n, uint32_t from, json_t *requ
 	return t && t->src == from && t->id == (uint64_t)field_int(request, "id") ? t : NULL;
 }
 
+/* Build a request that may start CRIU, from the hello of a stream. */
+static json_t *recv_request(struct move_target *t, const char *op, json_t *hello)
+{
+	json_t *recv = move_image_request(op, t->app);
+
+	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
+	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
+	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
+	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
+	json_object_set(recv, "executed", json_object_get(hello, "executed"));
+	json_object_set(recv, "program", t->program);
+	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));
+	return recv;
+}
+
+static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (target_is_active(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the memory: %s", answer_why(status, error));
+	move_target_unref(t);
+}
+
+/* Accept the memory stream; see move_memory.h. */
+static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && t->state == TARGET_AWAITS && !t->rounds)
+		move_target_ask(t, recv_request(t, "memory-recv", hello), stream, MOVE_BULK_MS,
+				target_memory_begun);
+}
+
 /* Accept an image stream, for either a pre-copy iteration or the final dump. */
 static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 {
@@ -137,17 +172,9 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 	if (!t || t->state != TARGET_AWAITS || (round && round != t->rounds + 1))
 		return;
 	move_target_set_state(t, round ? TARGET_ROUND : TARGET_RECEIVES);
-	recv = move_image_request("recv", t->app);
+	recv = recv_request(t, "recv", hello);
 	json_object_set_new(recv, "rounds", json_integer(t->rounds));
 	json_object_set_new(recv, "more", json_boolean(round));
-	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
-	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
-	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
-	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
-	json_object_set(recv, "executed", json_object_get(hello, "executed"));
-	json_object_set(recv, "memory", json_object_get(hello, "memory"));
-	json_object_set(recv, "program", t->program);
-	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));
 	move_target_ask(t, recv, stream, MOVE_ROUND_MS, round ? target_round_received : target_received);
 }
 
@@ -458,6 +485,8 @@ int move_target_start(struct netd *n)
 		err = peer_handle(n->peers, "move-restore", peer_restore, n);
 	if (!err)
 		err = peer_accept(n->peers, "move-image", peer_image, n);
+	if (!err)
+		err = peer_accept(n->peers, "move-memory", peer_memory, n);
 	if (!err)
 		err = peer_accept(n->peers, "program-files", move_program_receive, n);
 	return err;

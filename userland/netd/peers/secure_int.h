@@ -9,6 +9,7 @@
 #ifndef SSI_SECURE_INT_H
 #define SSI_SECURE_INT_H
 
+#include <sys/queue.h>
 #include <sys/types.h>
 
 #include "secure.h"
@@ -57,6 +58,14 @@ struct secure_host {
 	unsigned int n_conns, n_pending;
 };
 
+/* See peer_stream_open(). */
+struct secure_urgency {
+	LIST_ENTRY(secure_urgency) link;
+	bool ahead;
+	json_int_t group; /* 0 for none */
+	pid_t thread;
+};
+
 struct secure_conn {
 	struct secure *secure;
 	struct secure_host *host;
@@ -64,7 +73,7 @@ struct secure_conn {
 	enum secure_state state;
 	bool server, pending, ended, bulk, go_threaded;
 	bool net_eof, local_eof, sent_eof, shut_local; /* for bulk connections */
-	bool ahead;				       /* relay this bulk connection at real-time priority */
+	struct secure_urgency urgency;		       /* of a bulk connection */
 	bool net_ready, local_ready;		       /* that side may have data to read */
 	int handles;				       /* libuv handles not yet closed */
 	int net_fd, local_fd, early;
@@ -136,6 +145,10 @@ void secure_stream_watch(struct secure_conn *c);
  * unchanged.
  */
 int secure_hand_on(struct secure_conn *c, int *fd);
+
+/* secure_urgent.c; called by the relay thread */
+void secure_urgency_begin(struct secure_urgency *own);
+void secure_urgency_end(struct secure_urgency *own);
 
 /* secure_pump.c */
 void secure_pump_thread(struct secure_conn *c);

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,8 +16,6 @@
 #include "secure_int.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
-
-#define URGENT_PRIORITY 2 /* real-time priority while an application is frozen; the event loop uses 3 */
 
 #define CHUNK	   65536
 #define ROUNDS	   16	/* iterations before polling for a dead socket */
@@ -183,14 +180,12 @@ static struct pollfd watch(int fd, int events, bool ignore)
 
 static void *pump_main(void *arg)
 {
-	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
 	struct secure_conn *c = arg;
 	bool net_hung_up = false, local_hung_up = false;
 	int r;
 
 	transport_flush_on_close(c->net_fd);
-	if (c->ahead)
-		sched_setscheduler(0, SCHED_RR, &urgent);
+	secure_urgency_begin(&c->urgency);
 	while ((r = pump_some(c)) >= 0) {
 		struct pollfd fds[] = {watch(c->net_fd, net_events(c), net_hung_up && c->in.len),
 				       watch(c->local_fd, local_events(c, r > 0),
@@ -203,6 +198,7 @@ static void *pump_main(void *arg)
 		    finished(&fds[1], c->out.len, &local_hung_up))
 			break;
 	}
+	secure_urgency_end(&c->urgency);
 	secure_tls_free(c);
 	close(c->net_fd);
 	close(c->local_fd);
@@ -218,7 +214,8 @@ void secure_pump_thread(struct secure_conn *c)
 	sigset_t all, old;
 	pthread_t thread;
 
-	c->ahead = field_true(c->hello, "ahead");
+	c->urgency.ahead = field_true(c->hello, "ahead");
+	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
 	c->hello = NULL;
 	fcntl(c->local_fd, F_SETFL, fcntl(c->local_fd, F_GETFL) | O_NONBLOCK);

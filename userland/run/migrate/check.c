@@ -178,8 +178,9 @@ static json_t *inspect(json_t *args)
 	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
-		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
-							root_executed(pids)));
+		json_object_update_new(reply, json_pack("{so* so* so*}", "size", inspect_size(), "executed",
+							root_executed(pids), "memory_stream",
+							migrate_memory_offer(pids)));
 	ckpt_check_data(pids, migrate_data(), reply);
 	return reply;
 }
@@ -189,6 +190,6 @@ void migrate_check(struct supervisor_request rq, json_t *args, int fd)
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));
-	else if (!migrate_lazy_waits(rq, args))
+	else
 		supervisor_ok(rq, inspect(args));
 }

@@ -37,19 +37,21 @@ static int send_field(const char *what, json_t *value)
 }
 
 /* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
-static int await_any_reply(void)
+static int await_any_reply(struct ckpt_job *j)
 {
 	json_t *line = NULL;
 
 	if (jsonline_recv(&supervisor_conn, &line) <= 0)
 		return -ECANCELED;
+	if (json_object_get(line, "rounds")) /* a restore can start before pre-copy */
+		j->rounds = (unsigned int)field_int(line, "rounds");
 	json_decref(line);
 	return 0;
 }
 
-static int report_and_wait(const char *what)
+static int report_and_wait(struct ckpt_job *j, const char *what)
 {
-	return send_field(what, json_true()) < 0 ? -ECANCELED : await_any_reply();
+	return send_field(what, json_true()) < 0 ? -ECANCELED : await_any_reply(j);
 }
 
 /* ---- Deciding whether the frozen processes may run ---- */
@@ -93,10 +95,12 @@ static void take_resume_token(void)
 static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	if (at == CKPT_READY)
-		return report_and_wait("ready");
+		return report_and_wait(j, "ready");
 	if (at == CKPT_FROZEN)
 		return send_field("frozen", json_true()) < 0 ? -ECANCELED : 0;
-	if (send_field("held", json_integer(j->frozen_at_ms)) < 0)
+	if (send_line(json_pack("{sI sI sI}", "held", (json_int_t)j->frozen_at_ms, "memory_before",
+				(json_int_t)j->memory_before, "memory_frozen",
+				(json_int_t)j->memory_frozen)) < 0)
 		block_forever();
 	return await_decision();
 }
@@ -106,7 +110,7 @@ static int restore_ready(struct ckpt_job *j)
 	if (send_field("ready", json_true()) < 0)
 		return -ECANCELED;
 	fastpath_restore_early(j->dir, j->tcp, supervisor_conn.fd);
-	return await_any_reply();
+	return await_any_reply(j);
 }
 
 static int restore_held(struct ckpt_job *j)
@@ -131,7 +135,7 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 	case CKPT_READY:
 		return restore_ready(j);
 	case CKPT_UNPACKED:
-		return report_and_wait("unpacked");
+		return report_and_wait(j, "unpacked");
 	case CKPT_HELD:
 		return restore_held(j);
 	case CKPT_COULD_RUN:
@@ -177,7 +181,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.fresh_ipc = field_true(order, "fresh_ipc"),
 		.fastpath = field_true(order, "fastpath"),
 		.plain_fds = field_true(order, "plain_fds"),
-		.lazy = field_true(order, "lazy"),
+		.memory = -1,
 		.executed = json_object_get(order, "executed"),
 		.external = json_object_get(order, "external"),
 	};
@@ -188,6 +192,7 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	struct ckpt_job j = job_of(json_loads(blob, 0, NULL), fds[0]);
 
 	j.lo_block = n > 1 ? fds[1] : -1;
+	j.memory = n > 2 ? fds[2] : -1;
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
@@ -210,6 +215,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 		j.pipes[i].fd = fds[i + 1];
 		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
 	}
+	j.memory = n > 4 ? fds[4] : -1;
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
 	j.home_only = run.opts.follows;
 	j.reached = restore_reached;

@@ -38,6 +38,7 @@ static void start_dump(json_t *args, enum migrate_phase phase);
 static int launch_criu(json_t *args, const pid_t *pids);
 static void on_dump_message(json_t *message);
 static void on_dump_exit(void);
+static void dump_failed(const char *error, json_t *message);
 static void freeze(void);
 
 /* ---- Request handlers ---- */
@@ -100,6 +101,8 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	int err;
 
 	json_decref(split_conns);
+	if (!terms.memory_stream) /* it may be left over from an earlier migration */
+		migrate_memory_stop();
 	if (json_array_size(list) > 0) {
 		migrate_stream_close();
 		notice_stayed();
@@ -116,7 +119,8 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
 	migration.terms = terms;
 	migrate_set_phase(phase);
-	if (phase == SOURCE_STARTS_FOR_DUMP && may_leave_init && !terms.without_init) {
+	if ((phase == SOURCE_STARTS_FOR_DUMP || terms.memory_stream) && may_leave_init &&
+	    !terms.without_init) {
 		migrate_thawed();
 		refuse_needs_init("the application has started a background process");
 		return;
@@ -158,7 +162,8 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 static int launch_criu(json_t *args, const pid_t *pids)
 {
 	struct ckpt_outside o;
-	int err = migrate_take_dir(args), lo_block;
+	_close_ int tracker = -1;
+	int err = migrate_take_dir(args);
 
 	migrate_untracked();
 	if (err < 0)
@@ -171,9 +176,11 @@ static int launch_criu(json_t *args, const pid_t *pids)
 		return err;
 	migration.holder.on_message = on_dump_message;
 	migration.holder.ended = on_dump_exit;
-	lo_block = lo_block_fd();
+	if (migration.terms.memory_stream && (tracker = migrate_memory_follow()) < 0)
+		return -EMFILE;
 	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside,
-			     make_dump_order(args, pids), &lo_block, 1);
+			     make_dump_order(args, pids), (int[]){lo_block_fd(), tracker},
+			     tracker < 0 ? 1 : 2);
 }
 
 /* ---- CRIU is ready ---- */
@@ -186,6 +193,7 @@ void migrate_unready(void)
 		return;
 	migrate_set_phase(MIGRATE_NONE);
 	worker_stop(&migration.holder);
+	migrate_memory_stop();
 	migrate_rt_priority(false);
 	migrate_drop_images();
 	migrate_perf_close();
@@ -242,6 +250,10 @@ static void freeze(void)
 	_free_ pid_t *pids = migrate_pids();
 
 	migrate_set_phase(SOURCE_FREEZES);
+	if (migration.terms.memory_stream && migrate_memory_error()) {
+		dump_failed(migrate_memory_error(), NULL);
+		return;
+	}
 	app_signals_hold();
 	migrate_note_stopped(pids);
 	relay_freeze(true);
@@ -256,6 +268,7 @@ static void freeze(void)
 	if (migration.terms.streams)
 		streams_leaves(run.opts.name, migration.terms.to);
 	migrate_rt_priority(true);
+	migrate_memory_hurry();
 	if (migration.terms.awaits)
 		ckpt_rt_priority(pids, true);
 	migrate_parent_begin_dump(pids);

@@ -183,13 +183,16 @@ void migrate_held(json_t *message)
 	note_data();
 	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
+		json_t *reply;
+
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
-		migrate_answer_ok(json_pack("{sI si sI si so*}", "frozen_at_ms",
-					    (json_int_t)migration.frozen_at_ms, "fast_sockets",
-					    ckpt_dump_fast_sockets(), "bytes",
-					    (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
-					    ckpt_frozen_notes(migration.dir)));
+		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
+				  "fast_sockets", ckpt_dump_fast_sockets(), "bytes",
+				  (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
+				  ckpt_frozen_notes(migration.dir));
+		migrate_memory_count(message, reply);
+		migrate_answer_ok(reply);
 		ckpt_dump_silence(&o, pids); /* the `send` request waits for this */
 		return;
 	}

@@ -89,10 +89,10 @@ static void destroy_local_copy(const char *went)
 	worker_stop(&migration.mover);
 	space_close(&run.space);
 	worker_stop(&migration.holder);
+	migrate_memory_stop();
 	socket_state_leave();
 	streams_went(run.opts.name, went);
 	home_unregister();
-	migrate_lazy_stop();
 	migrate_perf_close();
 	if (went) {
 		const struct ckpt_outside o = migrate_outside();
@@ -209,7 +209,7 @@ void migrate_ended(void)
 
 	worker_stop(&migration.mover);
 	worker_stop(&migration.holder);
-	migrate_lazy_stop();
+	migrate_memory_stop();
 	data_gate_remove();
 	if (undo || migration.dirs != DIRS_NONE)
 		space_close(&run.space); /* stop all users of the directories first */

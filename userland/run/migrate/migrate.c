@@ -173,10 +173,6 @@ bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wa
 		supervisor_error(rq, "wait until it has finished", "another migration step is in progress");
 		return false;
 	}
-	if (run.state == RUN_RUNNING && migrate_lazy_active()) {
-		supervisor_error(rq, "try again in a moment", MIGRATE_LAZY_LEFT);
-		return false;
-	}
 	if (!state_fits) {
 		supervisor_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
 				 run_state_name(run.state));
@@ -222,6 +218,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 	struct migrate_terms terms = {
 		.conns_apart = field_true(args, "conns"),
 		.fastpath = field_true(args, "fastpath"),
+		.memory_stream = field_true(args, "memory_stream"),
 		.without_init = field_true(args, "alone"),
 		.checkpoint = field_true(args, "save"),
 		.closed = field_true(args, "close"),
@@ -242,7 +239,7 @@ int migrate_take_dir(json_t *args)
 
 	if (!dir || *dir != '/' || strlen(dir) >= sizeof(migration.dir))
 		return -EINVAL;
-	if (rounds)
+	if (rounds || migrate_memory_arrives())
 		return rounds == migration.rounds && strcmp(dir, migration.dir) == 0 ? 0 : -ESTALE;
 	migrate_drop_images();
 	if (being_removed(dir))

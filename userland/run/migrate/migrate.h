@@ -11,7 +11,8 @@
 
 supervisor_op_fn migrate_check, migrate_round, migrate_ready, migrate_dump, migrate_send, migrate_recv,
 	migrate_restore, migrate_resume, migrate_thaw, migrate_discard, migrate_stdio, migrate_moved,
-	migrate_place, migrate_share, migrate_seal, migrate_load;
+	migrate_place, migrate_share, migrate_seal, migrate_load, migrate_memory_track, migrate_memory_round,
+	migrate_memory_recv;
 
 /*
  * Called when a connection from netd closes. Resumes the application if it was frozen only on behalf of

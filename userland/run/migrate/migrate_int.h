@@ -9,6 +9,7 @@
  *   transfer.c      image transfer: send, recv
  *   end.c           discard and cleanup
  *   round.c         source: pre-copy iterations
+ *   memory.c        source: the tracker that streams large mappings
  *   parent.c        source: validity of the parent images of an incremental dump
  *   dump.c          source: ready and dump, up to the freeze
  *   dump_state.c        source: state collected while the application is frozen
@@ -16,7 +17,6 @@
  *   restore.c       target: restore, resume
  *   takeover.c      target: the outcome if the worker is killed after `resume`
  *   criu_timeout.c  watchdog for a hung CRIU
- *   lazy.c          target: lazy (post-copy) memory restore
  *   cpu.c           CPU features that the application may use
  *   checkpoint.c    checkpoints: place, share, seal, load
  *   cgroup_freezer.c        pause and unpause with the cgroup freezer
@@ -44,7 +44,6 @@
 /* target: migration.program, which is too large for a worker's order */
 #define MIGRATE_PROGRAM	    "program.json"
 #define MIGRATE_LOG_CARRIED (64 << 10)
-#define MIGRATE_LAZY_LEFT   "the application's memory is still being restored after its last migration"
 
 /*
  * Options of a migration or checkpoint, and the capabilities of the nodes involved. They are taken from the
@@ -55,6 +54,7 @@ struct migrate_terms {
 	bool without_init; /* the images omit ssi-init; each node starts its own */
 	/* Source only. */
 	bool fastpath;		   /* every possible target can restore the images of the fast path */
+	bool memory_stream;	   /* the tracker copies the large mappings */
 	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
 	bool closed;		   /* checkpoint without TCP connections */
 	bool queues;		   /* connections in the accept queue can be migrated */
@@ -75,6 +75,13 @@ enum migrate_dirs {
 	DIRS_STAGED,   /* unpacked next to their final paths */
 	DIRS_IN_PLACE, /* swapped into place; can be rolled back until the application runs */
 	DIRS_IN_DOUBT, /* in place, and the cluster may have made them the current copy */
+};
+
+/* Target: whether the memory stream has started CRIU. The value is valid in the target's phases. */
+enum migrate_memory {
+	MEMORY_IN_IMAGES,
+	MEMORY_PRECOPIED, /* the application still runs on the source */
+	MEMORY_COMPLETES, /* the stream of the final images is open */
 };
 
 struct migration {
@@ -103,6 +110,7 @@ struct migration {
 	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
 	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
+	enum migrate_memory memory;
 	char resume_token[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
 };
 
@@ -116,6 +124,11 @@ static inline void migrate_set_phase(enum migrate_phase phase)
 static inline bool migrate_images_complete(void)
 {
 	return migration.dir[0] && migrate_is_written(migration.phase);
+}
+
+static inline bool migrate_memory_arrives(void)
+{
+	return migrate_is_target(migration.phase) && migration.memory != MEMORY_IN_IMAGES;
 }
 
 /* ---- migrate.c ---- */
@@ -266,6 +279,22 @@ void migrate_parent_begin_dump(const pid_t *pids);
  */
 bool migrate_parent_stale(const pid_t *pids);
 
+/* ---- memory.c: source ---- */
+
+/* Returns the field "memory_stream" of the reply to `check`, or NULL. */
+json_t *migrate_memory_offer(const pid_t *pids);
+/* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
+const char *migrate_memory_error(void);
+/* Makes the tracker continue on its own until the freeze. Returns the dump worker's socket to it, or -1. */
+int migrate_memory_follow(void);
+/* Gives the tracker real-time priority. */
+void migrate_memory_hurry(void);
+/* Adds the tracker's bytes from the worker's "held" to the reply to `dump`. */
+void migrate_memory_count(json_t *held, json_t *reply);
+/* Ends the tracking, if there is any. A dump in progress then rolls back. */
+void migrate_memory_stop(void);
+void migrate_memory_requester_gone(unsigned int conn);
+
 /* ---- dump.c, dump_state.c, thaw.c, criu_timeout.c: source ---- */
 
 /* Leaves SOURCE_READY and stops CRIU, which has not touched the application. */
@@ -296,14 +325,16 @@ void migrate_thaw_after_kill(void);
 #define MIGRATE_UNDO_MS 2000 /* watchdog limit during an abort */
 void migrate_set_watchdog(unsigned int limit_ms, bool gives_up);
 
-/* ---- restore.c, lazy.c: target ---- */
+/* ---- restore.c: target ---- */
 
 /*
  * Starts CRIU, which does as much as it can without images. `pipes` has the stdio inodes recorded in the
  * images. An event reports when CRIU is waiting. `phase` is TARGET_STARTS, or TARGET_STARTS_WITH_IMAGES if
- * the images have arrived. Returns 0 or -errno.
+ * the images have arrived. `memory` is the memory stream, which the caller closes, or -1. Returns 0 or -errno.
  */
-int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase);
+int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, int memory);
+/* Tells netd that the source may freeze the application. */
+void migrate_report_restorer(void);
 /* Rolls back the restore completely. */
 void migrate_restore_undone(void);
 /*
@@ -311,20 +342,6 @@ void migrate_restore_undone(void);
  * Otherwise puts the previous ones back.
  */
 void migrate_data_over(bool stays);
-/*
- * Lazy memory restore, which continues while the application runs.
- *
- *   migrate_lazy_start()  starts the page server before CRIU, if `memory` (bytes) is large enough
- *   migrate_lazy_active()     returns true while pages are outstanding; CRIU must be told so
- *   migrate_lazy_runs()   hands the images over to the page server once the application runs
- *   migrate_lazy_stop()   stops the page server, for example after the processes were killed
- *   migrate_lazy_waits()  defers a `check` request until all pages are restored
- */
-void migrate_lazy_start(uint64_t memory);
-bool migrate_lazy_active(void);
-void migrate_lazy_runs(void);
-void migrate_lazy_stop(void);
-bool migrate_lazy_waits(struct supervisor_request rq, json_t *args);
 
 /* ---- takeover.c: target ---- */
 
@@ -343,7 +360,7 @@ void migrate_silence_copy(void);
 /*
  * Entry points for worker_inside(). The order contains the fields of struct ckpt_job "criu", "dir",
  * "rounds", "tcp", "data" and "without_init". A dump adds "parent", "fresh_ipc" and "external"; a restore
- * "lazy" and the inodes "pipes"; a pre-copy iteration "base" and "memory"; and unpacking "upto".
+ * the inodes "pipes"; a pre-copy iteration "base" and "memory"; and unpacking "upto".
  *
  * The workers are forked from a copy of the supervisor made when the namespaces were created, so they do
  * not see later changes to its variables.

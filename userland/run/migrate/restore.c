@@ -93,7 +93,8 @@ void migrate_data_over(bool stays)
 
 bool migrate_is_returning(void)
 {
-	return run.state == RUN_MOVED && migrate_is_target(migration.phase);
+	return run.state == RUN_MOVED && migrate_is_target(migration.phase) &&
+	       migration.memory != MEMORY_PRECOPIED;
 }
 
 /* Returns the text that tells the user the outcome of a failed restore. */
@@ -134,7 +135,6 @@ void migrate_restore_undone(void)
 	migrate_takeover_end();
 	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
-	migrate_lazy_stop();
 	migrate_data_over(false);
 	made_files_undo(migration.dir);
 	ckpt_socket_paths_release(migration.dir);
@@ -201,7 +201,6 @@ static void on_resumed(void)
 	app_signals_release();
 	notice_arrived(migration.terms.from_checkpoint);
 	migrate_perf_close();
-	migrate_lazy_runs();
 	migrate_drop_images();
 	if (migration.dirs >= DIRS_IN_PLACE) {
 		migration.dirs = DIRS_IN_PLACE;
@@ -225,7 +224,9 @@ static void begin_restore(void)
 	 * connection to itself.
 	 */
 	err = err ?: loopback_attach(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
-	err = err ?: worker_tell(&migration.holder, "go");
+	err = err
+		      ?: worker_send(&migration.holder,
+				     json_pack("{ss si}", "do", "go", "rounds", (int)migration.rounds));
 	if (err == 0)
 		return;
 	migrate_restore_undone();
@@ -233,8 +234,7 @@ static void begin_restore(void)
 			     *error ? error : strerror(-err));
 }
 
-/* The source freezes the application only after this report. */
-static void report_restorer(void)
+void migrate_report_restorer(void)
 {
 	loop_timer(&criu_late, -1);
 	supervisor_event(json_pack("{ss}", "kind", "restorer"));
@@ -243,7 +243,7 @@ static void report_restorer(void)
 static void on_criu_late(struct timer *t)
 {
 	if (migration.phase == TARGET_STARTS)
-		report_restorer();
+		migrate_report_restorer();
 }
 
 static void criu_is_ready(void)
@@ -253,7 +253,7 @@ static void criu_is_ready(void)
 		return;
 	}
 	migrate_set_phase(TARGET_STARTED);
-	report_restorer();
+	migrate_report_restorer();
 }
 
 static const char *restore_remedy(const char *error)
@@ -357,7 +357,7 @@ static void on_restore_exit(void)
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
 		if (migration.terms.without_init)
 			space_close(&run.space); /* the old ssi-init would conflict with the new one */
-		report_restorer();
+		migrate_report_restorer();
 	} else {
 		migrate_restore_undone();
 		migrate_answer_error("try again", "CRIU exited unexpectedly");
@@ -372,14 +372,15 @@ static int write_program(void)
 	return migration.program && json_dump_file(migration.program, path, JSON_COMPACT) < 0 ? -EIO : 0;
 }
 
-int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
+int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, int memory)
 {
-	json_t *order = json_pack("{ss ss si sb sb sb si sO*}", "criu", criu, "dir", migration.dir, "tcp",
-				  (int)migrate_tcp(), "lazy", migrate_lazy_active(), "data",
-				  migrate_data() != NULL, "without_init", migration.terms.without_init,
-				  "rounds", (int)migration.rounds, "pipes", pipes);
-	int child[3] = {-1, -1, -1}, err;
+	json_t *order = json_pack("{ss ss si sb sb si sO*}", "criu", criu, "dir", migration.dir, "tcp",
+				  (int)migrate_tcp(), "data", migrate_data() != NULL, "without_init",
+				  migration.terms.without_init, "rounds", (int)migration.rounds, "pipes",
+				  pipes);
+	int child[4] = {-1, -1, -1, memory}, err;
 
+	migration.memory = memory < 0 ? MEMORY_IN_IMAGES : MEMORY_PRECOPIED;
 	json_object_update(order, migration.hints);
 	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
 		json_object_del(order, "executed");
@@ -399,7 +400,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase)
 	if (err == 0)
 		err = worker_inside(&migration.holder, &run.space,
 				    migration.terms.without_init ? app_root_for_restore : NULL,
-				    migrate_restore_inside, json_incref(order), child, 3);
+				    migrate_restore_inside, json_incref(order), child, memory < 0 ? 3 : 4);
 	json_decref(order);
 	for (int i = 0; i < 3; i++)
 		if (child[i] >= 0)
@@ -425,14 +426,17 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 		begin_restore();
 	else if (migration.holder.busy)
 		migrate_set_phase(TARGET_STARTS_WITH_IMAGES);
+	else if (migrate_memory_arrives()) /* the pages were lost with the CRIU that received them */
+		err = -ECHILD;
 	else
 		err = load_app()
 			      ?: migrate_prestart(migrate_criu(args) ?: "criu",
 						  json_object_get(migration.app, "pipes"),
-						  TARGET_STARTS_WITH_IMAGES);
+						  TARGET_STARTS_WITH_IMAGES, -1);
 	if (err < 0) {
 		migrate_restore_undone();
-		migrate_answer_error("try again", strerror(-err));
+		migrate_answer_error("try again",
+				     err == -ECHILD ? "CRIU exited unexpectedly" : strerror(-err));
 	}
 }
 

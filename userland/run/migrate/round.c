@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "ckpt/images/images.h"
-#include "ckpt/memory/lazy.h"
 #include "ckpt/memory/memory.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -62,12 +61,8 @@ static void fail_round(const char *remedy, const char *text)
 
 static bool on_round_sent(json_t *answer)
 {
-	char path[PATH_MAX];
-
 	migration.rounds++;
 	ckpt_round_blank(migration.dir, migration.rounds);
-	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds);
-	ckpt_lazy_round_sent(path);
 	migrate_await_next();
 	return false;
 }

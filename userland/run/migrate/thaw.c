@@ -69,10 +69,12 @@ static void abort_dump(struct supervisor_request rq)
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
 	migrate_set_phase(SOURCE_ABORTED);
 	migration.gave_up = rq;
+	migrate_memory_stop(); /* the worker may be waiting for it */
 }
 
 void migrate_requester_gone(unsigned int conn)
 {
+	migrate_memory_requester_gone(conn);
 	if (migration.rq.conn != conn)
 		return;
 	if (migration.busy && dump_in_progress()) {
@@ -80,7 +82,7 @@ void migrate_requester_gone(unsigned int conn)
 	} else if (run.state == RUN_FROZEN && migration.terms.checkpoint &&
 		   migration.phase != SOURCE_UNDOES) {
 		migrate_thaw(migration.rq, NULL, -1);
-	} else if (migrate_is_returning() &&
+	} else if (run.state == RUN_MOVED &&
 		   (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED)) {
 		/*
 		 * The requester of the migration back to this node is gone. Roll it back, or signals would
@@ -109,6 +111,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	/* a failed dump has already resumed the application */
 	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED) {
 		migrate_unready();
+		migrate_memory_stop();
 		notice_stayed();
 		migrate_rounds_end(rq);
 		return;
@@ -166,6 +169,7 @@ void migrate_thawed(void)
 	migrate_stop_all(pids, SIGCONT);
 	migrate_rt_priority(false);
 	worker_stop(&migration.mover);
+	migrate_memory_stop();
 	migrate_stream_close();
 	if (migration.phase == SOURCE_UNDOES && migration.terms.keep_images) {
 		migrate_set_phase(SOURCE_KEPT);

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "ckpt/images/images.h"
-#include "ckpt/memory/lazy.h"
 #include "ckpt/processes.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -66,8 +65,6 @@ static int recv_worker(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	err = ckpt_recv(fd, dir, progress, (void *)"recv", &bytes, error);
-	if (err == 0 && field_true(order, "more"))
-		ckpt_lazy_round_received(dir);
 	return migrate_report(to, err, bytes, error);
 }
 
@@ -224,7 +221,7 @@ static void unpacked(json_t *message)
 {
 	const char *error = field_string(message, "error");
 
-	worker_stop(&migration.holder);
+	worker_stop(&migration.mover);
 	if (error) {
 		migrate_answer_error("check the data directories and their free space on the target", error);
 		return;
@@ -246,11 +243,11 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	unpack.answer = json_copy(answer);
 	unpack.upto = upto;
 	migration.dirs = DIRS_STAGED;
-	migration.holder.on_message = unpacked;
-	migration.holder.ended = unpack_lost;
+	migration.mover.on_message = unpacked;
+	migration.mover.ended = unpack_lost;
 	err = app_prepare();
 	if (err == 0)
-		err = worker_inside(&migration.holder, &run.space, NULL, migrate_take_inside,
+		err = worker_inside(&migration.mover, &run.space, NULL, migrate_take_inside,
 				    json_pack("{ss si si}", "dir", migration.dir, "rounds",
 					      (int)migration.rounds, "upto", (int)upto),
 				    NULL, 0);
@@ -293,13 +290,59 @@ static void start_criu_ahead(json_t *args)
 {
 	int err;
 
+	if (migrate_memory_arrives()) {
+		migration.memory = MEMORY_COMPLETES;
+		migrate_report_restorer();
+		return;
+	}
 	migrate_rt_priority(false);
-	err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS);
+	err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS, -1);
 	migrate_rt_priority(true);
 	if (err == 0)
 		return;
 	worker_stop(&migration.mover);
 	migrate_answer_error("use a directory under /run", strerror(-err));
+}
+
+/* Closes `fd` if the request is refused. */
+static bool begin_recv(struct supervisor_request rq, json_t *args, int fd)
+{
+	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.space.init >= 0,
+			   "a supervisor that is waiting for images")) {
+		if (fd >= 0)
+			close(fd);
+		return false;
+	}
+	if (!require_stream_fd(fd))
+		return false;
+	migration.terms = migrate_terms_of(args);
+	migration.before = run.state;
+	return true;
+}
+
+static void take_hints(json_t *args)
+{
+	json_decref(migration.hints);
+	migration.hints = json_pack("{sO* sO*}", "sockets", json_object_get(args, "sockets"), "executed",
+				    json_object_get(args, "executed"));
+	json_decref(migration.program);
+	migration.program = json_incref(json_object_get(args, "program"));
+}
+
+void migrate_memory_recv(struct supervisor_request rq, json_t *args, int fd)
+{
+	int err;
+
+	if (!begin_recv(rq, args, fd))
+		return;
+	err = migrate_is_target(migration.phase) || !migrate_criu(args) ? -EINVAL : migrate_take_dir(args);
+	take_hints(args);
+	err = err ?: migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS, fd);
+	close(fd);
+	if (err < 0)
+		migrate_answer_error("use a directory under /run", strerror(-err));
+	else
+		migrate_answer_ok(NULL);
 }
 
 void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
@@ -308,32 +351,17 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	char path[PATH_MAX];
 	int err;
 
-	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.space.init >= 0,
-			   "a supervisor that is waiting for images")) {
-		if (fd >= 0)
-			close(fd);
+	if (!begin_recv(rq, args, fd))
 		return;
-	}
-	if (!require_stream_fd(fd))
-		return;
-	migration.terms = migrate_terms_of(args);
-	migration.before = run.state;
 	err = recv_place(args, path, sizeof(path), more);
-	json_decref(migration.hints);
-	migration.hints = json_pack("{sO* sO*}", "sockets", json_object_get(args, "sockets"), "executed",
-				    json_object_get(args, "executed"));
-	json_decref(migration.program);
-	migration.program = json_incref(json_object_get(args, "program"));
-	if (err == 0 && migrate_criu(args) && !more)
-		migrate_lazy_start((uint64_t)field_int(args, "memory"));
+	take_hints(args);
 	migrate_rt_priority(!more);
 	if (err < 0) {
 		close(fd);
 		migrate_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	migrate_mover(recv_worker, json_pack("{ss sb}", "dir", path, "more", more), fd,
-		      more ? on_round_received : NULL);
+	migrate_mover(recv_worker, json_pack("{ss}", "dir", path), fd, more ? on_round_received : NULL);
 	if (migration.mover.busy && migrate_criu(args) && !more && json_object_get(args, "pipes"))
 		start_criu_ahead(args);
 }

@@ -54,7 +54,10 @@ static uint64_t frozen_memory(const struct move_source *s)
 {
 	uint64_t left = s->sent.end ? s->sent.left : CONVERGED_BYTES;
 
-	if (!s->tracks || move_converge(s->memory, NULL, 0) != ENOUGH_NOT || (s->sent.end && !s->sent.rounds))
+	if (s->memory_stream && s->sent.end)
+		return left;
+	if ((!s->tracks && !s->memory_stream) || move_converge(s->memory, NULL, 0) != ENOUGH_NOT ||
+	    (s->sent.end && !s->sent.rounds))
 		return s->memory;
 	return left < s->memory ? left : s->memory;
 }
@@ -68,7 +71,7 @@ static struct freeze_time_work work_of(const struct move_source *s, json_t *size
 		.threads = count(size, "threads"),
 		.mappings = count(size, "mappings"),
 		.memory = frozen,
-		.copied_memory = s->memory - frozen,
+		.copied_memory = s->memory_stream ? 0 : s->memory - frozen,
 		.connections = count(size, "connections"),
 		.fast_path = field_true(s->checked, "fastpath") &&
 			     strcmp(s->netd->conf.connections, "criu") != 0,

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that sleeping threads continue to sleep after a lazy restore, although the stack page below a
-# thread's stack pointer may still be missing.
+# Verifies that sleeping threads continue to sleep when the memory tracker attaches to their process, and
+# after the restore, although the stack page below a thread's stack pointer may be missing.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 NODES=2 cluster_vip

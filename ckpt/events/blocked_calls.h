@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* A system call that a dump has interrupted, and the way to continue it. See blocked_calls.c. */
-#ifndef SSI_PRELOAD_BLOCKED_CALLS_H
-#define SSI_PRELOAD_BLOCKED_CALLS_H
+#ifndef SSI_CKPT_BLOCKED_CALLS_H
+#define SSI_CKPT_BLOCKED_CALLS_H
 
 #include <stdint.h>
 #include <sys/types.h>

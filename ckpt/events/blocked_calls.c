@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Preloaded into CRIU so that blocked system calls continue after a restore, a pre-copy iteration or an
- * aborted dump. Without it, three things go wrong:
+ * Runs in the tracer, usually CRIU, so that blocked system calls continue after a restore, a pre-copy iteration
+ * or an aborted dump. Without it, three things go wrong:
  *
  * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
  *   block and makes them fail with EINTR.
@@ -15,18 +15,18 @@
 #include <errno.h>
 #include <limits.h>
 #include <search.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/pidfd.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
-#include <sys/uio.h>
 #include <time.h>
 
+#include "ckpt/events/blocked_calls.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/preload/blocked_calls.h"
-#include "ckpt/preload/tracee.h"
+#include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
@@ -118,19 +118,17 @@ static unsigned long long milliseconds(int64_t ns)
 }
 
 /*
- * Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. Only ptrace grows
- * the stack, and only process_vm_writev() waits for a page that a lazy restore has yet to supply.
+ * Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. Unlike
+ * process_vm_writev(), ptrace grows the stack.
  */
 static unsigned long long push_timespec(const struct blocked_call *call, int64_t ns)
 {
 	unsigned long long at = (call->sp - RED_ZONE - sizeof(struct timespec)) & ~7ULL;
-	struct timespec value = {ns / NS_PER_S, ns % NS_PER_S};
-	const struct iovec from = {&value, sizeof(value)}, to = {(void *)(uintptr_t)at, sizeof(value)};
 
-	if (trace(PTRACE_POKEDATA, call->tid, at, value.tv_sec) == 0 &&
-	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), value.tv_nsec) == 0)
-		return at;
-	return process_vm_writev(call->tid, &from, 1, &to, 1, 0) == sizeof(value) ? at : 0;
+	if (trace(PTRACE_POKEDATA, call->tid, at, ns / NS_PER_S) < 0 ||
+	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), ns % NS_PER_S) < 0)
+		return 0;
+	return at;
 }
 
 static bool shorten(const struct blocked_call *call, int64_t ns, struct user_regs_struct *regs)

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "bpf/migrate/deadline.h"
+#include "ckpt/events/blocked_calls.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/preload/blocked_calls.h"
 #include "userland/lib/util/cleanup.h"
 
 #ifdef __x86_64__

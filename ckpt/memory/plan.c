@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Stores and examines the plan. This file also runs inside CRIU. See plan.h. */
+#include "ckpt/memory/plan.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/memory/receiver.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/write_all.h"
+
+void plan_add(struct plan *plan, const struct plan_entry *entry)
+{
+	plan->entry = grow(plan->entry, &plan->size, plan->n * sizeof(*entry), sizeof(*entry));
+	plan->entry[plan->n++] = *entry;
+}
+
+const struct plan_entry *plan_process(const struct plan *plan, int32_t pid)
+{
+	plan_each(e, plan)
+		if (e->kind == PLAN_PROCESS && e->pid == pid)
+			return e;
+	return NULL;
+}
+
+int plan_save(const struct plan *plan, int images)
+{
+	_close_ int fd = openat(images, MEMORY_PLAN_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+	return fd < 0 ? -errno : write_all(fd, plan->entry, plan->n * sizeof(*plan->entry));
+}
+
+int plan_load(struct plan *plan, int images)
+{
+	unsigned char *data = NULL;
+	size_t size = 0;
+	int err = criu_image_load(images, MEMORY_PLAN_FILE, &data, &size);
+
+	*plan = (struct plan){(struct plan_entry *)data, err ? 0 : size / sizeof(*plan->entry), size};
+	return err ?: size % sizeof(*plan->entry) ? -EPROTO : 0;
+}
+
+/* ---- validation ---- */
+
+static bool lies_within(uint64_t offset, uint64_t len, uint64_t size)
+{
+	return offset <= size && len <= size - offset;
+}
+
+static bool range_fits(const struct plan_entry *r, const struct plan_entry *process,
+		       const struct received_area *area)
+{
+	const uint64_t len = r->range.end - r->range.start;
+
+	return process && area->base && r->range.start < r->range.end &&
+	       process->process.carrier_size > MEMORY_HUGE &&
+	       lies_within(r->range.offset, len, area->pages * MEMORY_PAGE) &&
+	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);
+}
+
+bool plan_fits(const struct plan *plan, const struct received_area *areas)
+{
+	const struct plan_entry *process = NULL;
+
+	plan_each(e, plan) {
+		if (e->kind == PLAN_PROCESS) {
+			process = e;
+			continue;
+		}
+		if (e->area >= MEMORY_AREAS)
+			return false;
+		if (e->kind == PLAN_RANGE && range_fits(e, process, &areas[e->area]))
+			continue;
+		if (e->kind != PLAN_SEGMENT || !areas[e->area].segment ||
+		    areas[e->area].segment->inode != e->segment.inode)
+			return false;
+		process = NULL;
+	}
+	return true;
+}
+
+/* ---- the order of CRIU's forks ---- */
+
+static bool descends(const struct plan *plan, int32_t pid, int32_t from)
+{
+	const struct plan_entry *p;
+
+	for (size_t steps = 0; pid != from && steps < plan->n && (p = plan_process(plan, pid)); steps++)
+		pid = p->process.parent;
+	return pid == from;
+}
+
+/* CRIU creates an orphan through a helper, which is a child of the orphan's session leader if that exists. */
+bool plan_may_lead_to(const struct plan *plan, int32_t child, int32_t pid)
+{
+	const struct plan_entry *p;
+
+	if (!plan_process(plan, child))
+		return true;
+	for (size_t steps = 0; steps < plan->n && (p = plan_process(plan, pid)); steps++) {
+		if (pid == child || descends(plan, p->process.session, child))
+			return true;
+		pid = p->process.parent;
+	}
+	return false;
+}

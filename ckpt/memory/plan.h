@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The plan lists the memory that the memory stream has carried. The tracker writes it to the image directory
+ * once the processes are frozen. The library in the source's CRIU then hides those pages
+ * (preload/memory_hide.c), and the one in the target's CRIU puts them in place (preload/memory_place.c).
+ *
+ * CRIU's restorer unmaps everything except the region in which CRIU has collected some mappings beforehand.
+ * The images of a process therefore get an additional mapping, the carrier, for which CRIU sets aside a part
+ * of that region. The private pages wait there until the restorer has finished.
+ */
+#ifndef SSI_CKPT_MEMORY_PLAN_H
+#define SSI_CKPT_MEMORY_PLAN_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "ckpt/memory/stream.h"
+
+#define MEMORY_PLAN_FILE "memory-plan"
+#define MEMORY_FLAGS_ENV "SSI_MEMORY_FLAGS" /* dump: the ID of the BPF iterator over the flags of mappings */
+
+enum plan_kind { PLAN_PROCESS = 1, PLAN_RANGE, PLAN_SEGMENT };
+
+/* PIDs are those of the images. The ranges of a process follow it, sorted by address. */
+struct plan_entry {
+	uint32_t kind;
+	union {
+		int32_t pid;   /* of a process */
+		uint32_t area; /* of a range or a segment */
+	};
+	union {
+		struct {
+			int32_t parent, session;
+			/* The region follows the carrier. These three are 0 if the process has no ranges. */
+			uint64_t carrier, carrier_size, region_size;
+		} process;
+		struct {
+			uint64_t start, end;
+			uint64_t offset; /* in the area */
+			uint64_t slot;	 /* offset from the first huge page boundary in the carrier's part */
+		} range;
+		struct {
+			uint64_t device, inode; /* as stat() reports them */
+		} segment;
+	};
+};
+
+struct plan {
+	struct plan_entry *entry;
+	size_t n, size;
+};
+
+#define plan_each(e, plan) \
+	for (const struct plan_entry *e = (plan)->entry; e < (plan)->entry + (plan)->n; e++)
+#define plan_each_range(r, plan, process)                \
+	for (const struct plan_entry *r = (process) + 1; \
+	     r < (plan)->entry + (plan)->n && r->kind == PLAN_RANGE; r++)
+
+void plan_add(struct plan *plan, const struct plan_entry *entry);
+const struct plan_entry *plan_process(const struct plan *plan, int32_t pid);
+
+/* `images` is a directory fd. Both return 0 or -errno. The caller frees plan->entry in either case. */
+int plan_save(const struct plan *plan, int images);
+int plan_load(struct plan *plan, int images);
+
+/* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
+struct received_area;
+bool plan_fits(const struct plan *plan, const struct received_area *areas);
+/* Returns true if CRIU may create the process `pid` through its child `child`, which may be a helper. */
+bool plan_may_lead_to(const struct plan *plan, int32_t child, int32_t pid);
+
+#endif

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Write tracking with asynchronous userfaultfd protection (Linux 6.7). The kernel removes a page's protection
+ * at the first write, without waking anybody. PAGEMAP_SCAN lists the unprotected pages and protects them again
+ * in one step. Closing the userfaultfd ends the tracking, so the death of its holder harms nothing.
+ */
+#ifndef SSI_CKPT_MEMORY_PROTECT_H
+#define SSI_CKPT_MEMORY_PROTECT_H
+
+#include <linux/fs.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#define PAGE_EXISTS (PAGE_IS_PRESENT | PAGE_IS_SWAPPED)
+
+/* Returns true if this kernel can track writes. */
+bool protect_works(void);
+
+/*
+ * inject.c. Makes the process create `n` userfaultfds with the given additional features, and takes them over.
+ * The process stops for a moment. Returns false if that was not possible.
+ */
+#define PROTECT_FDS_MAX 3
+bool protect_attach(pid_t pid, uint64_t features, int *fds, int n);
+bool protect_enable(int uffd, uint64_t features);
+
+/* Registers one mapping. Returns 0 or -errno, which is -EAGAIN if the mapping has other bounds by now. */
+int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end);
+/* Also protects the addresses that have no page, which allocates their page tables. */
+bool protect_all(int uffd, uint64_t start, uint64_t end);
+
+/* Returns an fd for the process's present address space, or -1. */
+int pagemap_open(pid_t pid);
+/* Returns false after an exit or an exec. Such an address space scans as unchanged. */
+bool pagemap_is_alive(int pagemap);
+bool pagemap_is_registered(int pagemap, uint64_t address);
+/* Looks for pages that MADV_GUARD_INSTALL has replaced. */
+bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end);
+
+/* Calls `fn` for each region that `query` selects. Returns 0 or -errno. */
+typedef void pagemap_fn(void *arg, const struct page_region *region);
+int pagemap_scan(int pagemap, uint64_t start, uint64_t end, struct pm_scan_arg query, pagemap_fn *fn,
+		 void *arg);
+
+#endif

@@ -1,0 +1,438 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Reads the application's pages and writes the memory stream. See sender.h. */
+#include "ckpt/memory/sender.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+
+#include "ckpt/error.h"
+#include "ckpt/images/compress.h"
+#include "userland/lib/util/cleanup.h"
+
+#define IO_TIMEOUT_MS 60000
+#define BUFFER_BYTES  (32 << 10)
+#define DENSE_PAGES   448 /* from this many pages on, the target uses a huge page */
+
+static struct {
+	int stream, err;
+	char error[CKPT_ERROR_MAX];
+	const struct sender_hooks *hooks;
+	struct page_key key;
+	struct pack pack;
+	struct area *area[MEMORY_AREAS];
+	uint64_t bytes;
+	size_t buffered;
+	char buffer[BUFFER_BYTES];
+	uint64_t expected, read; /* bytes in the current round */
+} out;
+
+static struct {
+	uint32_t n, number[MEMORY_BATCH];
+	_Alignas(MEMORY_PAGE) char page[MEMORY_BATCH][MEMORY_PAGE];
+} batch;
+
+void sender_fail(int err, const char *format, ...)
+{
+	va_list args;
+
+	if (out.err)
+		return;
+	out.err = err;
+	va_start(args, format);
+	vsnprintf(out.error, sizeof(out.error), format, args);
+	va_end(args);
+}
+
+int sender_error(const char **text)
+{
+	if (text)
+		*text = out.error;
+	return out.err;
+}
+
+/* ---- the stream ---- */
+
+/* Returns the events, or 0 after a failure. */
+static short await(short events)
+{
+	struct pollfd p = {.fd = out.stream, .events = events};
+
+	if (TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)
+		sender_fail(-ETIMEDOUT, "the target node stopped accepting the memory");
+	return out.err ? 0 : p.revents;
+}
+
+static void lost_target(void)
+{
+	sender_fail(-EPIPE, "the target node closed the memory stream; its CRIU may have run out of memory");
+}
+
+static void read_reply(void)
+{
+	struct memory_reply reply = {0};
+
+	for (size_t done = 0; done < sizeof(reply) && await(POLLIN);) {
+		ssize_t n = recv(out.stream, reply.error + done, sizeof(reply) - done, MSG_DONTWAIT);
+
+		if (n > 0)
+			done += (size_t)n;
+		else if (n == 0 || errno != EAGAIN)
+			lost_target();
+	}
+	if (*reply.error)
+		sender_fail(-EREMOTEIO, "on the target node, %.*s", (int)sizeof(reply.error), reply.error);
+}
+
+static void write_now(const char *data, size_t len)
+{
+	short events;
+
+	while (len && (events = await(POLLOUT | POLLIN))) {
+		ssize_t n;
+
+		if (events & POLLIN) /* only an error arrives unasked */
+			read_reply();
+		n = send(out.stream, data, len, MSG_NOSIGNAL | MSG_DONTWAIT);
+		if (n < 0 && errno != EAGAIN)
+			lost_target();
+		data += n > 0 ? n : 0;
+		len -= n > 0 ? (size_t)n : 0;
+	}
+}
+
+static void flush(void)
+{
+	write_now(out.buffer, out.buffered);
+	out.buffered = 0;
+}
+
+static void put(const void *data, size_t len)
+{
+	if (len > sizeof(out.buffer) - out.buffered)
+		flush();
+	if (len > sizeof(out.buffer)) {
+		write_now(data, len);
+		return;
+	}
+	memcpy(out.buffer + out.buffered, data, len);
+	out.buffered += len;
+}
+
+static void put_frame(enum memory_frame_type type, const struct area *a, uint32_t first, uint32_t count,
+		      size_t len)
+{
+	const struct memory_frame frame = {type, a ? a->id : 0, first, count, (uint32_t)len};
+
+	put(&frame, sizeof(frame));
+}
+
+void sender_start(int stream, const struct sender_hooks *hooks)
+{
+	out.stream = stream;
+	out.hooks = hooks;
+	if (pack_new(&out.pack) < 0 ||
+	    getrandom(out.key.word, sizeof(out.key.word), 0) != (ssize_t)sizeof(out.key.word))
+		sender_fail(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
+	page_key_complete(&out.key);
+	put_frame(MEMORY_KEY, NULL, 0, 0, sizeof(out.key));
+	put(&out.key, sizeof(out.key));
+}
+
+void sender_begin(uint64_t expected)
+{
+	out.expected = expected;
+	out.read = 0;
+}
+
+void sender_signal(enum memory_frame_type type)
+{
+	put_frame(type, NULL, 0, 0, 0);
+	flush();
+	if (type != MEMORY_URGENT)
+		read_reply();
+}
+
+uint64_t sender_take_bytes(void)
+{
+	const uint64_t bytes = out.bytes;
+
+	out.bytes = 0;
+	return bytes;
+}
+
+/* ---- bitmaps ---- */
+
+/* Only the parts that are written take memory. */
+static void *sparse(uint64_t size)
+{
+	void *at =
+		mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	return at == MAP_FAILED ? NULL : at;
+}
+
+static uint64_t bitmap_words(uint32_t bits)
+{
+	return (bits / MEMORY_HUGE_PAGES + 1ULL) * (MEMORY_HUGE_PAGES / 64);
+}
+
+static bool bit(const uint64_t *map, uint32_t i)
+{
+	return map[i / 64] >> i % 64 & 1;
+}
+
+static void set_bit(uint64_t *map, uint32_t i, bool on)
+{
+	map[i / 64] = (map[i / 64] & ~(1ULL << i % 64)) | (uint64_t)on << i % 64;
+}
+
+/* Returns the first set bit from `i` on, or `end`. */
+static uint32_t next_bit(const uint64_t *map, uint32_t i, uint32_t end)
+{
+	for (; i < end; i = (i | 63) + 1) {
+		const uint64_t rest = map[i / 64] >> i % 64;
+
+		if (rest) {
+			i += (uint32_t)__builtin_ctzll(rest);
+			break;
+		}
+	}
+	return i < end ? i : end;
+}
+
+#define each_bit(i, map, first, end) \
+	for (uint32_t i = next_bit(map, first, end); i < (end); i = next_bit(map, i + 1, end))
+
+/* ---- areas ---- */
+
+static uint64_t state_bytes(uint32_t pages)
+{
+	return pages * sizeof(page_hash_t) + 3 * bitmap_words(pages) * sizeof(uint64_t);
+}
+
+static struct area *area_new(uint64_t pages)
+{
+	struct area *a;
+	page_hash_t *state;
+	uint32_t id = 0;
+
+	while (id < MEMORY_AREAS && out.area[id])
+		id++;
+	state = id < MEMORY_AREAS && pages <= MEMORY_AREA_PAGES ? sparse(state_bytes((uint32_t)pages)) : NULL;
+	if (!state)
+		return NULL;
+	a = out.area[id] = must(malloc(sizeof(*a)));
+	*a = (struct area){.id = id, .pages = (uint32_t)pages, .file = -1, .hash = state};
+	a->dirty = (uint64_t *)(state + pages);
+	a->sent = a->dirty + bitmap_words(a->pages);
+	a->huge = a->sent + bitmap_words(a->pages);
+	return a;
+}
+
+struct area *area_new_private(pid_t pid, uint64_t start, uint64_t end)
+{
+	struct area *a = area_new((memory_huge_ceil(end) - memory_huge_floor(start)) / MEMORY_PAGE);
+
+	if (!a)
+		return NULL;
+	a->pid = pid;
+	a->base = memory_huge_floor(start);
+	put_frame(MEMORY_PRIVATE, a, 0, a->pages, 0);
+	return a;
+}
+
+struct area *area_new_shared(int file, const struct memory_segment *segment)
+{
+	struct area *a = area_new((segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
+
+	if (!a)
+		return NULL;
+	a->file = file;
+	put_frame(MEMORY_SHARED, a, 0, 0, sizeof(*segment));
+	put(segment, sizeof(*segment));
+	return a;
+}
+
+void area_drop(struct area *a)
+{
+	put_frame(MEMORY_DROP, a, 0, 0, 0);
+	out.area[a->id] = NULL;
+	munmap(a->hash, state_bytes(a->pages));
+	free(a);
+}
+
+void area_mark(struct area *a, uint32_t first, uint32_t end)
+{
+	for (uint32_t i = first; i < end && i < a->pages; i++)
+		set_bit(a->dirty, i, true);
+}
+
+void area_mark_sent(struct area *a)
+{
+	for (uint64_t i = 0; i < bitmap_words(a->pages); i++)
+		if (a->sent[i])
+			a->dirty[i] |= a->sent[i];
+}
+
+void area_discard(struct area *a, uint32_t first, uint32_t end)
+{
+	each_bit(i, a->dirty, first, end)
+		set_bit(a->dirty, i, false);
+	for (uint32_t i = first, from; (from = i = next_bit(a->sent, i, end)) < end;) {
+		for (; i < end && bit(a->sent, i); i++) {
+			set_bit(a->sent, i, false);
+			set_bit(a->huge, i / MEMORY_HUGE_PAGES, false);
+			a->hash[i] = 0;
+		}
+		put_frame(MEMORY_ZERO, a, from, i - from, 0);
+	}
+}
+
+uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end)
+{
+	uint64_t pages = 0;
+
+	each_bit(i, a->dirty, first, end)
+		pages++;
+	return pages * MEMORY_PAGE;
+}
+
+/* ---- reading pages ---- */
+
+/* Reads consecutive pages into the batch, from position `at`. Returns how many it could read. */
+static uint32_t read_run(const struct area *a, uint32_t at, uint32_t count)
+{
+	const uint64_t offset = batch.number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
+	const struct iovec here = {batch.page[at], len}, there = {(void *)(a->base + offset), len};
+	ssize_t n;
+
+	if (a->file < 0) {
+		n = process_vm_readv(a->pid, &here, 1, &there, 1, 0);
+		return n < 0 ? 0 : (uint32_t)((size_t)n / MEMORY_PAGE);
+	}
+	n = pread(a->file, batch.page[at], len, (off_t)offset);
+	if (n < 0)
+		return 0;
+	memset((char *)batch.page + at * MEMORY_PAGE + n, 0, len - (size_t)n); /* after the end of the file */
+	return count;
+}
+
+/* Returns a mask of the pages in the batch that could not be read. */
+static uint64_t read_batch(const struct area *a)
+{
+	uint64_t failed = 0;
+
+	for (uint32_t i = 0, run, got; i < batch.n; i += got) {
+		for (run = 1; i + run < batch.n && batch.number[i + run] == batch.number[i] + run; run++)
+			;
+		got = read_run(a, i, run);
+		if (got < run)
+			failed |= 1ULL << (i + got++);
+	}
+	out.read += batch.n * MEMORY_PAGE;
+	out.hooks->progress(out.read, out.read > out.expected ? out.read : out.expected);
+	return failed;
+}
+
+/* ---- sending pages ---- */
+
+static void put_pages(const struct area *a, uint32_t count)
+{
+	const size_t head = count * sizeof(*batch.number), size = count * MEMORY_PAGE;
+	const size_t packed = pack_block(&out.pack, (char *)batch.page, size);
+
+	put_frame(MEMORY_PAGES, a, 0, count, head + (packed ?: size));
+	put(batch.number, head);
+	put(packed ? out.pack.buf : (char *)batch.page, packed ?: size);
+	pack_sent(&out.pack, size);
+	out.bytes += size;
+}
+
+/* The hashes are computed from the copy that is sent, so they are right even if the application writes. */
+static bool send_batch(struct area *a, bool keep)
+{
+	const uint64_t failed = read_batch(a);
+	uint32_t changed = 0;
+
+	for (uint32_t i = 0; i < batch.n; i++) {
+		const uint32_t number = batch.number[i];
+		page_hash_t hash;
+
+		if (failed >> i & 1)
+			continue;
+		set_bit(a->dirty, number, keep);
+		hash = page_hash(&out.key, batch.page[i]);
+		if (hash == a->hash[number])
+			continue;
+		a->hash[number] = hash;
+		set_bit(a->sent, number, true);
+		if (changed != i)
+			memcpy(batch.page[changed], batch.page[i], MEMORY_PAGE);
+		batch.number[changed++] = number;
+	}
+	if (changed)
+		put_pages(a, changed);
+	return !failed;
+}
+
+static void collapse_if_dense(struct area *a, uint32_t block)
+{
+	const uint32_t words = MEMORY_HUGE_PAGES / 64;
+	int pages = 0;
+
+	if (a->file >= 0 || bit(a->huge, block))
+		return;
+	for (uint32_t i = block * words; i < (block + 1) * words; i++)
+		pages += __builtin_popcountll(a->dirty[i] | a->sent[i]);
+	if (pages < DENSE_PAGES)
+		return;
+	set_bit(a->huge, block, true);
+	put_frame(MEMORY_COLLAPSE, a, block * MEMORY_HUGE_PAGES, MEMORY_HUGE_PAGES, 0);
+}
+
+bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep)
+{
+	uint32_t i = next_bit(a->dirty, first, end), block = UINT32_MAX;
+	bool readable = true;
+
+	while (i < end && !out.err && !out.hooks->interrupted(0)) {
+		for (batch.n = 0; i < end && batch.n < MEMORY_BATCH; i = next_bit(a->dirty, i + 1, end)) {
+			if (block != i / MEMORY_HUGE_PAGES)
+				collapse_if_dense(a, block = i / MEMORY_HUGE_PAGES);
+			batch.number[batch.n++] = i;
+		}
+		readable &= send_batch(a, keep);
+	}
+	return readable;
+}
+
+/* ---- verification ---- */
+
+void area_verify(struct area *a, uint32_t first, uint32_t end)
+{
+	page_hash_t hash[MEMORY_BATCH];
+
+	for (; first < end && !out.err; first += batch.n) {
+		for (batch.n = 0; batch.n < MEMORY_BATCH && first + batch.n < end; batch.n++)
+			batch.number[batch.n] = first + batch.n;
+		if (read_batch(a))
+			sender_fail(-EIO, "cannot read the application's memory to verify it");
+		for (uint32_t i = 0; i < batch.n; i++)
+			hash[i] = page_hash(&out.key, batch.page[i]);
+		put_frame(MEMORY_VERIFY, a, first, batch.n, batch.n * sizeof(*hash));
+		put(hash, batch.n * sizeof(*hash));
+	}
+}
+
+void area_verify_zero(struct area *a, uint32_t first, uint32_t end)
+{
+	for (; first < end; first += MEMORY_RUN)
+		put_frame(MEMORY_VERIFY_ZERO, a, first, end - first < MEMORY_RUN ? end - first : MEMORY_RUN,
+			  0);
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The tracker's end of the memory stream (stream.h). For each area it knows which pages may have changed, and
+ * the hash of every page that the target has, so a page that turns out to be unchanged is not sent.
+ *
+ * The first failure is kept, and later calls do nothing. Callers therefore check only sender_error(). Page
+ * numbers are relative to the area, and `end` is exclusive.
+ */
+#ifndef SSI_CKPT_MEMORY_SENDER_H
+#define SSI_CKPT_MEMORY_SENDER_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "ckpt/memory/page_hash.h"
+
+struct area {
+	uint32_t id, pages;
+	pid_t pid;     /* private: the owner */
+	uint64_t base; /* private: the address of page 0 */
+	int file;      /* shared: a borrowed fd; otherwise -1 */
+	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
+	uint64_t *dirty, *sent, *huge;
+	page_hash_t *hash;
+};
+
+struct sender_hooks {
+	void (*progress)(uint64_t bytes, uint64_t of); /* is called often */
+	bool (*interrupted)(int wait_ms);	       /* returns true if the current round must end */
+};
+
+void sender_start(int stream, const struct sender_hooks *hooks);
+/* Begins a round, in which `expected` bytes are read. */
+void sender_begin(uint64_t expected);
+/* Sends MEMORY_URGENT, MEMORY_SYNC or MEMORY_END, and waits for the reply to the last two. */
+void sender_signal(enum memory_frame_type type);
+/* Returns the bytes of the pages that were sent since the last call. */
+uint64_t sender_take_bytes(void);
+
+__attribute__((format(printf, 2, 3))) void sender_fail(int err, const char *format, ...);
+/* Returns 0 or -errno. If `text` is not NULL, it receives the message. */
+int sender_error(const char **text);
+
+/* Both return NULL if there are too many areas, or if the mapping is too large. */
+struct area *area_new_private(pid_t pid, uint64_t start, uint64_t end);
+struct area *area_new_shared(int file, const struct memory_segment *segment);
+void area_drop(struct area *a);
+
+static inline uint32_t area_page(const struct area *a, uint64_t address)
+{
+	return (uint32_t)((address - a->base) / MEMORY_PAGE);
+}
+
+/* The pages may have changed. */
+void area_mark(struct area *a, uint32_t first, uint32_t end);
+/* Marks the pages that the target has. */
+void area_mark_sent(struct area *a);
+/* The pages contain zeros, or no longer matter. */
+void area_discard(struct area *a, uint32_t first, uint32_t end);
+uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end);
+
+/*
+ * Reads the marked pages and sends those that differ. With `keep`, they stay marked. Returns false if a page
+ * could not be read; it stays marked too.
+ */
+bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep);
+
+/* Make the target compare its pages with the present contents, or with zeros. */
+void area_verify(struct area *a, uint32_t first, uint32_t end);
+void area_verify_zero(struct area *a, uint32_t first, uint32_t end);
+
+#endif

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Waits for the system calls in progress that change memory without a page fault. Direct I/O and
+ * process_vm_writev() pin a page first and write to it later, when it may be protected again. The kernel also
+ * announces fork() and MADV_REMOVE before it has carried them out.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+#include "ckpt/memory/tracker_int.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/grow.h"
+
+#define LIMIT_MS 500
+#define STEP_MS	 1
+
+struct busy_thread {
+	pid_t pid, tid;
+	uint64_t progress;
+};
+
+static bool read_text(const struct busy_thread *t, const char *name, char *text, size_t size)
+{
+	_close_ int fd = -1;
+	char path[64];
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", t->pid, t->tid, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	n = fd < 0 ? -1 : read(fd, text, size - 1);
+	text[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+/* Sockets, pipes and terminals copy their data through the page tables. */
+static bool is_storage(const struct busy_thread *t, unsigned long fd)
+{
+	struct statx st;
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/fd/%lu", t->pid, t->tid, fd);
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) < 0 || S_ISREG(st.stx_mode) ||
+	       S_ISBLK(st.stx_mode);
+}
+
+static bool may_be_in_call(const struct busy_thread *t)
+{
+	unsigned long fd = 0;
+	char text[256];
+	long number;
+
+	if (!read_text(t, "syscall", text, sizeof(text)))
+		return false; /* it has exited */
+	if (sscanf(text, "%ld %lx", &number, &fd) < 1)
+		return true; /* it is running */
+	switch (number) {
+	case SYS_read:
+	case SYS_readv:
+	case SYS_pread64:
+	case SYS_preadv:
+	case SYS_preadv2:
+		return is_storage(t, fd);
+	case SYS_process_vm_writev:
+	case SYS_io_destroy:
+	case SYS_madvise:
+	case SYS_process_madvise:
+	case SYS_mmap:
+	case SYS_mremap:
+	case SYS_munmap:
+#ifdef SYS_fork
+	case SYS_fork:
+#endif
+	case SYS_clone:
+	case SYS_clone3:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/*
+ * Returns a number that grows when the thread completes a read or runs in user mode. The time in stat is
+ * scaled, and can grow for a thread that stays in the kernel, but not for one that waits there.
+ */
+static uint64_t progress_of(const struct busy_thread *t)
+{
+	struct procfs_stat stat = {0};
+	const char *reads;
+	char text[1024];
+
+	if (read_text(t, "stat", text, sizeof(text)))
+		procfs_parse_stat(text, &stat);
+	reads = read_text(t, "io", text, sizeof(text)) ? strstr(text, "syscr: ") : NULL;
+	return stat.user_ticks + (reads ? strtoull(reads + strlen("syscr: "), NULL, 10) : 0);
+}
+
+static size_t list_busy(const pid_t *pids, struct busy_thread **list)
+{
+	size_t n = 0, size = 0;
+
+	for (; *pids; pids++) {
+		_closedir_ DIR *d = NULL;
+		struct dirent *e;
+		char path[32];
+
+		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
+		d = opendir(path);
+		while (d && (e = readdir(d))) {
+			struct busy_thread t = {*pids, atoi(e->d_name)};
+
+			if (!t.tid || !may_be_in_call(&t))
+				continue;
+			t.progress = progress_of(&t);
+			*list = grow(*list, &size, n * sizeof(t), sizeof(t));
+			(*list)[n++] = t;
+		}
+	}
+	return n;
+}
+
+bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms))
+{
+	const int64_t limit = monotonic_ms() + LIMIT_MS;
+	_free_ struct busy_thread *busy = NULL;
+	size_t n = list_busy(pids, &busy);
+
+	while (n && monotonic_ms() < limit && !interrupted(STEP_MS))
+		for (size_t i = n; i--;)
+			if (!may_be_in_call(&busy[i]) || progress_of(&busy[i]) != busy[i].progress)
+				busy[i] = busy[--n];
+	return !n;
+}
+
+bool settle_is_impossible(const pid_t *pids)
+{
+	for (; *pids; pids++) {
+		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
+		struct procfs_map map;
+
+		while (procfs_next_map(&maps, &map))
+			if (strcmp(map.path, "/[aio] (deleted)") == 0)
+				return true;
+	}
+	return false;
+}

@@ -1,0 +1,431 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Tracks large shared memory segments: anonymous ones and memfds. The changed pages of a segment are those that
+ * any process has written through its mapping, here called a view.
+ *
+ * The page tables are the only evidence of a write. A process takes that evidence with it when it exits, calls
+ * exec or unmaps a view, and a new child has no tracking yet. Each of these events therefore causes a comparison
+ * of all pages. A memfd can also be written through its descriptor, so it is compared in every round.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "ckpt/memory/protect.h"
+#include "ckpt/memory/sender.h"
+#include "ckpt/memory/tracker_int.h"
+#include "ckpt/memory/view_events.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define SEGMENT_MIN_BYTES (2ULL << 20)
+#define SEGMENTS_MAX	  256 /* the target's CRIU needs an fd for each */
+#define VIEWS_MAX	  128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
+#define LISTINGS_MAX	  8
+#define ANONYMOUS	  "/dev/zero" /* CRIU restores anonymous memory as a memfd with this name */
+#define MEMFD_PREFIX	  "/memfd:"
+#define DELETED		  " (deleted)"
+
+struct segment {
+	struct segment *next;
+	struct area *area;
+	struct stat st;
+	bool tracked; /* otherwise it is compared in every round */
+	bool guarded; /* it has guard pages, which only CRIU can restore */
+	unsigned int views;
+};
+
+struct view {
+	pid_t pid;
+	struct segment *segment;
+	uint64_t start, end, offset;
+};
+
+/* An address space with registered views. */
+struct mapper {
+	struct mapper *next;
+	pid_t pid;
+	int uffd, pagemap;
+};
+
+static struct segment *segments;
+static struct mapper *mappers;
+static struct {
+	struct view *list;
+	size_t n, size;
+} views;
+
+#define each_segment(s) for (struct segment *s = segments; s; s = s->next)
+#define each_view(v)	for (struct view *v = views.list; v < views.list + views.n; v++)
+
+/* ---- segments ---- */
+
+/* The device excludes hugetlbfs and files that have a similar name. */
+static dev_t segment_device(void)
+{
+	static struct stat st;
+	_close_ int fd = st.st_dev ? -1 : memfd_create("", MFD_CLOEXEC);
+
+	if (fd >= 0)
+		fstat(fd, &st);
+	return st.st_dev;
+}
+
+/* Returns the name of the segment's memfd, followed by DELETED, or NULL for other mappings. */
+static const char *segment_name(const struct procfs_map *map)
+{
+	if (map->perms[3] != 's' || makedev(map->device >> 20, map->device & 0xfffff) != segment_device() ||
+	    strlen(map->path) < strlen(MEMFD_PREFIX DELETED))
+		return NULL;
+	if (strncmp(map->path, MEMFD_PREFIX, strlen(MEMFD_PREFIX)) == 0)
+		return map->path + strlen(MEMFD_PREFIX);
+	return strcmp(map->path, ANONYMOUS DELETED) == 0 ? map->path : NULL;
+}
+
+/* Returns an fd if the mapping belongs to a segment with enough data, and otherwise -1. */
+static int open_segment(pid_t pid, const struct procfs_map *map, struct stat *st)
+{
+	_close_ int fd = -1;
+	char path[96];
+
+	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0 || fstat(fd, st) < 0 || st->st_dev != segment_device() || st->st_ino != map->inode ||
+	    (uint64_t)st->st_blocks * 512 < SEGMENT_MIN_BYTES)
+		return -1;
+	return take_fd(fd);
+}
+
+uint64_t shared_eligible_bytes(const pid_t *pids)
+{
+	uint64_t largest = 0;
+
+	for (; *pids; pids++) {
+		_procfs_ struct procfs maps = {0};
+		struct procfs_map map;
+		uint64_t bytes = 0;
+		struct stat st;
+
+		if ((uint64_t)procfs_status(*pids, "RssShmem", 0, 0) == 0)
+			continue;
+		maps = procfs_open(*pids, "maps");
+		while (procfs_next_map(&maps, &map)) {
+			_close_ int fd = segment_name(&map) ? open_segment(*pids, &map, &st) : -1;
+
+			bytes += fd < 0 ? 0 : (uint64_t)st.st_blocks * 512;
+		}
+		largest = bytes > largest ? bytes : largest;
+	}
+	return largest;
+}
+
+static struct segment *new_segment(pid_t pid, const struct procfs_map *map, const char *name)
+{
+	struct segment fresh = {.next = segments};
+	struct memory_segment description = {0};
+	_close_ int fd = open_segment(pid, map, &fresh.st);
+	unsigned int n = 0;
+
+	each_segment(s)
+		n++;
+	if (fd < 0 || n == SEGMENTS_MAX)
+		return NULL;
+	description.size = (uint64_t)fresh.st.st_size;
+	description.inode = fresh.st.st_ino;
+	snprintf(description.name, sizeof(description.name), "%.*s", (int)(strlen(name) - strlen(DELETED)),
+		 name);
+	fresh.tracked = strcmp(description.name, ANONYMOUS) == 0;
+	fresh.area = description.size ? area_new_shared(fd, &description) : NULL;
+	if (!fresh.area)
+		return NULL;
+	take_fd(fd);
+	view_events_raise(); /* nothing has been sent yet */
+	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
+}
+
+static void drop_segments(bool (*is_obsolete)(const struct segment *s))
+{
+	for (struct segment **link = &segments, *s; (s = *link);) {
+		if (!is_obsolete(s)) {
+			link = &s->next;
+			continue;
+		}
+		*link = s->next;
+		close(s->area->file);
+		area_drop(s->area);
+		free(s);
+	}
+}
+
+static bool is_resized(const struct segment *s)
+{
+	struct stat st;
+
+	return fstat(s->area->file, &st) < 0 || st.st_size != s->st.st_size;
+}
+
+static bool is_unmapped(const struct segment *s)
+{
+	return !s->views;
+}
+
+static bool is_left_to_criu(const struct segment *s)
+{
+	return s->guarded || is_resized(s);
+}
+
+/* Marks the pages that hold data on either node. */
+static void mark_all(const struct segment *s)
+{
+	area_mark_sent(s->area);
+	for (off_t at = 0, end; (at = lseek(s->area->file, at, SEEK_DATA)) >= 0; at = end) {
+		end = lseek(s->area->file, at, SEEK_HOLE);
+		if (end < 0)
+			break;
+		area_mark(s->area, (uint32_t)((uint64_t)at / MEMORY_PAGE),
+			  (uint32_t)(((uint64_t)end + MEMORY_PAGE - 1) / MEMORY_PAGE));
+	}
+	if (errno != ENXIO)
+		sender_fail(-errno, "cannot read a shared memory segment: %s", strerror(errno));
+}
+
+/* ---- views ---- */
+
+/* Returns false if the process has exited. It may have left a child that the listing lacks. */
+static bool list_views_of(pid_t pid, bool may_add)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map)) {
+		const char *name = segment_name(&map);
+		struct segment *s = name ? segments : NULL;
+
+		while (s && s->st.st_ino != map.inode)
+			s = s->next;
+		if (!s && name && may_add)
+			s = new_segment(pid, &map, name);
+		if (!s || tracker_borrows_memory(pid))
+			continue;
+		s->views++;
+		views.list =
+			grow(views.list, &views.size, views.n * sizeof(struct view), sizeof(struct view));
+		views.list[views.n++] = (struct view){pid, s, map.start, map.end, map.offset};
+	}
+	return maps.file;
+}
+
+static bool list_views(const pid_t *pids, bool may_add)
+{
+	bool complete = true;
+
+	views.n = 0;
+	each_segment(s)
+		s->views = 0;
+	for (; *pids; pids++)
+		complete &= list_views_of(*pids, may_add);
+	each_segment(s)
+		s->tracked &= s->views <= VIEWS_MAX;
+	return complete;
+}
+
+static struct mapper *find_mapper(pid_t pid)
+{
+	struct mapper *m = mappers;
+
+	while (m && m->pid != pid)
+		m = m->next;
+	return m;
+}
+
+static struct mapper *attach(pid_t pid)
+{
+	struct mapper fresh = {.next = mappers, .pid = pid};
+	_close_ int pagemap = pagemap_open(pid);
+
+	if (pagemap < 0 || !protect_attach(pid, VIEW_EVENTS, &fresh.uffd, 1))
+		return NULL;
+	if (view_events_add(fresh.uffd) < 0) {
+		close(fresh.uffd);
+		return NULL;
+	}
+	fresh.pagemap = take_fd(pagemap);
+	return mappers = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
+}
+
+static void forget_exited(void)
+{
+	for (struct mapper **link = &mappers, *m; (m = *link);) {
+		if (pagemap_is_alive(m->pagemap)) {
+			link = &m->next;
+			continue;
+		}
+		*link = m->next;
+		view_events_raise();
+		view_events_close(m->uffd);
+		close(m->pagemap);
+		free(m);
+	}
+}
+
+static void look_for_guards(const struct view *v, int pagemap, uint64_t start, uint64_t end)
+{
+	v->segment->guarded |= pagemap_has_guard(pagemap, start, end);
+}
+
+/* Without page tables, a written huge page could be unmapped without a trace, so all addresses are protected. */
+static bool register_view(const struct view *v, enum tracker_stage stage)
+{
+	const struct mapper *m = find_mapper(v->pid) ?: stage == STAGE_ATTACHES ? attach(v->pid) : NULL;
+	_close_ int pagemap = pagemap_open(v->pid);
+
+	look_for_guards(v, pagemap, v->start, v->end);
+	return m && stage < STAGE_FROZEN && protect_register(m->uffd, v->pid, v->start, v->end) == 0 &&
+	       protect_all(m->uffd, v->start, v->end);
+}
+
+enum coverage { VIEWS_KNOWN, VIEWS_ADDED, VIEWS_MISSING };
+
+static enum coverage register_views(enum tracker_stage stage)
+{
+	enum coverage coverage = VIEWS_KNOWN;
+
+	each_view(v) {
+		const struct mapper *m = find_mapper(v->pid);
+
+		if (!v->segment->tracked || (m && pagemap_is_registered(m->pagemap, v->start)))
+			continue;
+		if (!register_view(v, stage))
+			coverage = VIEWS_MISSING;
+		else if (coverage == VIEWS_KNOWN)
+			coverage = VIEWS_ADDED;
+	}
+	return coverage;
+}
+
+/*
+ * Repeats the listing until all views are known, because a process can fork until its views are registered.
+ * Returns true if a write may have gone unseen. If that is still possible, the next round learns of it too.
+ */
+static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage stage)
+{
+	bool unseen = false;
+
+	for (int i = 0; i < LISTINGS_MAX; i++) {
+		_free_ pid_t *pids = must(hooks->pids());
+		bool complete = true;
+		enum coverage coverage;
+
+		forget_exited();
+		unseen |= view_events_take();
+		if (unseen && mappers && stage < STAGE_FROZEN) {
+			complete = settle_calls(pids, hooks->interrupted);
+			free(pids);
+			pids = must(hooks->pids());
+		}
+		complete &= list_views(pids, stage < STAGE_FROZEN);
+		coverage = register_views(stage);
+		if (coverage == VIEWS_KNOWN && (complete || !unseen))
+			return unseen;
+		unseen = true;
+		if (coverage == VIEWS_MISSING || hooks->interrupted(0))
+			break;
+	}
+	view_events_raise();
+	return true;
+}
+
+/* ---- rounds ---- */
+
+static void note_written(void *arg, const struct page_region *region)
+{
+	const struct view *v = arg;
+	const uint64_t first = (region->start - v->start + v->offset) / MEMORY_PAGE;
+	const uint64_t end = first + (region->end - region->start) / MEMORY_PAGE;
+
+	if (first < v->segment->area->pages)
+		area_mark(v->segment->area, (uint32_t)first, end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
+	look_for_guards(v, find_mapper(v->pid)->pagemap, region->start, region->end);
+}
+
+static void scan_view(struct view *v, enum tracker_stage stage)
+{
+	const struct pm_scan_arg written = {.flags = stage < STAGE_FROZEN ? PM_SCAN_WP_MATCHING : 0,
+					    .category_mask = PAGE_IS_WRITTEN,
+					    .return_mask = PAGE_IS_WRITTEN};
+	const struct mapper *m = find_mapper(v->pid);
+	_close_ int pagemap = v->segment->tracked ? -1 : pagemap_open(v->pid);
+
+	if (!v->segment->tracked)
+		look_for_guards(v, pagemap, v->start, v->end);
+	else if (m && pagemap_scan(m->pagemap, v->start, v->end, written, note_written, v) < 0)
+		view_events_raise();
+}
+
+uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage)
+{
+	uint64_t bytes = 0;
+	bool unseen;
+
+	if (!segments && stage != STAGE_ATTACHES)
+		return 0;
+	if (stage < STAGE_FROZEN)
+		drop_segments(is_resized);
+	unseen = update_views(hooks, stage);
+	if (stage < STAGE_FROZEN)
+		drop_segments(is_unmapped);
+	for (size_t i = 0; i < views.n && !hooks->interrupted(0); i++)
+		scan_view(&views.list[i], stage);
+	forget_exited();
+	unseen |= view_events_pending();
+	each_segment(s) {
+		if (s->guarded && stage == STAGE_FROZEN)
+			sender_fail(-EAGAIN, "the application has added guard pages to its shared memory");
+		if (!s->guarded && (unseen || !s->tracked))
+			mark_all(s);
+		bytes += area_marked_bytes(s->area, 0, s->area->pages);
+	}
+	return bytes;
+}
+
+void shared_distrust(void)
+{
+	each_segment(s)
+		mark_all(s);
+}
+
+void shared_send(bool keep)
+{
+	each_segment(s)
+		if (!s->guarded && !area_send(s->area, 0, s->area->pages, keep))
+			sender_fail(-EIO, "cannot read a shared memory segment");
+}
+
+uint64_t shared_bytes(void)
+{
+	uint64_t bytes = 0;
+
+	each_segment(s)
+		bytes += s->guarded ? 0 : (uint64_t)s->st.st_size;
+	return bytes;
+}
+
+void shared_plan(struct plan *plan)
+{
+	drop_segments(is_left_to_criu);
+	each_segment(s)
+		plan_add(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
+						    .area = s->area->id,
+						    .segment = {s->st.st_dev, s->st.st_ino}});
+}
+
+void shared_verify(void)
+{
+	each_segment(s)
+		area_verify(s->area, 0, s->area->pages);
+}

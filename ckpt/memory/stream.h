@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The memory stream carries large mappings from the tracker on the source (tracker.h) to the receiver in the
+ * target's CRIU (receiver.h). Both sides hold numbered areas: one for each private mapping, and one for each
+ * shared memory segment. A new area contains zeros.
+ *
+ * The stream is a sequence of frames in the byte order of the nodes. The receiver answers MEMORY_SYNC and
+ * MEMORY_END, and reports its first error without being asked.
+ */
+#ifndef SSI_CKPT_MEMORY_STREAM_H
+#define SSI_CKPT_MEMORY_STREAM_H
+
+#include <stdint.h>
+
+#define MEMORY_PAGE	  4096ULL
+#define MEMORY_HUGE_PAGES 512U /* pages in a huge page */
+#define MEMORY_HUGE	  (MEMORY_HUGE_PAGES * MEMORY_PAGE)
+#define MEMORY_AREAS	  4096U
+#define MEMORY_AREA_PAGES (1U << 31) /* the maximum size of an area */
+#define MEMORY_BATCH	  64U	     /* pages or hashes in a frame; the pages fill one block of compress.h */
+#define MEMORY_RUN	  (1U << 16) /* pages in a MEMORY_VERIFY_ZERO frame */
+
+enum memory_frame_type {
+	MEMORY_PRIVATE = 1, /* creates an area of `count` pages that begins at a huge page boundary */
+	MEMORY_SHARED,	    /* creates an area; the payload is a struct memory_segment */
+	MEMORY_DROP,	    /* removes an area */
+	/* The payload has `count` page numbers of 32 bits, and then the pages, compressed if they are shorter. */
+	MEMORY_PAGES,
+	MEMORY_ZERO,	    /* frees `count` pages from `first` */
+	MEMORY_COLLAPSE,    /* the huge page at `first` is about to be filled */
+	MEMORY_KEY,	    /* the payload is the struct page_key for the following hashes */
+	MEMORY_VERIFY,	    /* the payload has the hashes of `count` pages from `first` */
+	MEMORY_VERIFY_ZERO, /* `count` pages from `first` must contain zeros */
+	MEMORY_URGENT,	    /* the freeze is near, so the receiver raises its priority */
+	MEMORY_SYNC,
+	MEMORY_END,
+};
+
+struct memory_frame {
+	uint32_t type, area, first, count;
+	uint32_t len; /* of the payload */
+};
+
+struct memory_segment {
+	uint64_t size;	/* in bytes */
+	uint64_t inode; /* on the source; CRIU's images identify the segment by it */
+	char name[256]; /* of the memfd */
+};
+
+struct memory_reply {
+	char error[256]; /* "" after success */
+};
+
+static inline uint64_t memory_huge_floor(uint64_t address)
+{
+	return address & ~(MEMORY_HUGE - 1);
+}
+
+static inline uint64_t memory_huge_ceil(uint64_t address)
+{
+	return memory_huge_floor(address + MEMORY_HUGE - 1);
+}
+
+#endif

@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The rounds of the tracker, and its exchange with the dump worker. See tracker.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/kcmp.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+
+#include "ckpt/events/events.h"
+#include "ckpt/memory/protect.h"
+#include "ckpt/memory/sender.h"
+#include "ckpt/memory/tracker_int.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/loaders/task_state.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+
+#define WORTHWHILE_BYTES (16ULL << 20)
+#define PAUSE_MIN_MS	 2 /* between the rounds before the freeze */
+
+struct reply {
+	int err;
+	struct tracker_totals totals;
+	char error[CKPT_ERROR_MAX];
+};
+
+static struct tracker_hooks hooks;
+static int interrupter = -1; /* ends the current round when it becomes readable */
+static bool async_io;	     /* a write may arrive at any time after its page was protected */
+
+static uint64_t status_bytes(pid_t pid, const char *key)
+{
+	return (uint64_t)procfs_status(pid, key, 0, 0) << 10;
+}
+
+/* Returns the size of the application's memory. Segments that several processes map are estimated. */
+static void resident_bytes(const pid_t *pids, uint64_t *anonymous, uint64_t *shared)
+{
+	for (*anonymous = *shared = 0; *pids; pids++) {
+		const uint64_t own = status_bytes(*pids, "RssShmem");
+
+		*anonymous += status_bytes(*pids, "RssAnon");
+		*shared = own > *shared ? own : *shared;
+	}
+}
+
+bool tracker_pays(const pid_t *pids, bool has_alternative)
+{
+	uint64_t anonymous, shared, eligible;
+
+	resident_bytes(pids, &anonymous, &shared);
+	if (anonymous + shared < WORTHWHILE_BYTES || !protect_works() || task_readers_load(NULL) < 0)
+		return false;
+	eligible = shared_eligible_bytes(pids);
+	for (const pid_t *p = pids; *p; p++) {
+		const uint64_t own = status_bytes(*p, "RssAnon");
+
+		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
+		eligible += private_eligible_bytes(*p, anonymous - own > own / 4);
+	}
+	return eligible >= WORTHWHILE_BYTES && (!has_alternative || eligible >= anonymous / 2);
+}
+
+bool tracker_borrows_memory(pid_t pid)
+{
+	return syscall(SYS_kcmp, pid, procfs_stat(pid).parent, KCMP_VM, 0, 0) == 0;
+}
+
+/* ---- rounds ---- */
+
+static bool interrupted(int wait_ms)
+{
+	return poll(&(struct pollfd){.fd = interrupter, .events = POLLIN}, 1, wait_ms) > 0;
+}
+
+void tracker_start(int stream, const struct tracker_hooks *caller)
+{
+	static struct sender_hooks for_sender = {.interrupted = interrupted};
+	struct rlimit files;
+
+	hooks = *caller;
+	hooks.interrupted = interrupted;
+	for_sender.progress = hooks.progress;
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
+		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	ckpt_events_before_round(); /* inject.c continues the calls that it interrupts */
+	sender_start(stream, &for_sender);
+}
+
+static uint64_t collect(enum tracker_stage stage)
+{
+	_free_ pid_t *pids = stage == STAGE_ATTACHES ? must(hooks.pids()) : NULL;
+	const uint64_t bytes = private_collect(pids, stage);
+
+	return bytes + (interrupted(0) ? 0 : shared_collect(&hooks, stage));
+}
+
+/* A page is read only after every write that began before its protection has ended. */
+static void running_round(enum tracker_stage stage)
+{
+	_free_ pid_t *pids = NULL;
+	bool settled;
+
+	sender_begin(collect(stage));
+	pids = must(hooks.pids());
+	async_io = async_io || settle_is_impossible(pids);
+	settled = !interrupted(0) && settle_calls(pids, interrupted);
+	private_send(stage, !settled);
+	shared_send(!settled);
+	if (!interrupted(0))
+		sender_signal(MEMORY_SYNC);
+}
+
+static int result(char error[CKPT_ERROR_MAX])
+{
+	const char *text;
+	const int err = sender_error(&text);
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "%s", text);
+	return err;
+}
+
+static uint64_t excess(uint64_t bytes, uint64_t over)
+{
+	return bytes > over ? bytes - over : 0;
+}
+
+int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
+{
+	_free_ pid_t *pids = NULL;
+	uint64_t anonymous, shared;
+
+	running_round(STAGE_ATTACHES);
+	round->bytes = sender_take_bytes();
+	round->left = collect(STAGE_FOLLOWS);
+	pids = must(hooks.pids());
+	resident_bytes(pids, &anonymous, &shared);
+	round->untracked = excess(anonymous, private_bytes()) + excess(shared, shared_bytes());
+	return result(error);
+}
+
+/* The rounds take at most half of a CPU. */
+static void follow(int worker)
+{
+	int64_t ms;
+
+	interrupter = worker;
+	sender_signal(MEMORY_URGENT);
+	do {
+		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
+		running_round(STAGE_FOLLOWS);
+		ms = (ms + clock_read_ns(CLOCK_THREAD_CPUTIME_ID)) / 1000000;
+	} while (!sender_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
+	interrupter = -1;
+}
+
+/* ---- the freeze ---- */
+
+/* The columns of status run from the host's PID namespace to the innermost one. */
+static int32_t inner_id(pid_t pid, const char *key)
+{
+	return (int32_t)procfs_status(pid, key, PROCFS_LAST_COLUMN, 0);
+}
+
+/* The parent of a nested PID 1 has an ID of another namespace. */
+static void add_process(struct plan *plan, pid_t pid)
+{
+	const pid_t parent = procfs_stat(pid).parent;
+	struct plan_entry e = {.kind = PLAN_PROCESS, .pid = inner_id(pid, "NSpid")};
+
+	e.process.session = inner_id(pid, "NSsid");
+	if (e.pid != 1)
+		e.process.parent = inner_id(parent, "NSpid");
+	plan_add(plan, &e);
+	private_plan(plan, pid);
+}
+
+static void write_plan(const char *images)
+{
+	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_free_ pid_t *pids = must(hooks.pids());
+	struct plan plan = {0};
+	int err;
+
+	private_forget_exited();
+	for (const pid_t *p = pids; *p; p++)
+		add_process(&plan, *p);
+	shared_plan(&plan);
+	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
+	if (err)
+		sender_fail(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images, strerror(-err));
+	free(plan.entry);
+}
+
+static void last_round(void)
+{
+	sender_begin(collect(STAGE_FROZEN));
+	if (async_io) {
+		private_distrust();
+		shared_distrust();
+	}
+	private_send(STAGE_FROZEN, false);
+	shared_send(false);
+	sender_signal(MEMORY_URGENT); /* flushes the stream */
+}
+
+/* The kernel writes to a thread's rseq area whenever CRIU lets the thread run. */
+static void after_dump(bool verify)
+{
+	private_collect(NULL, STAGE_DUMPED);
+	private_send(STAGE_DUMPED, false);
+	if (verify) {
+		private_verify();
+		shared_verify();
+	}
+	sender_signal(MEMORY_END);
+}
+
+static bool hear(int worker, enum tracker_news expected)
+{
+	char news = 0;
+
+	if (!sender_error(NULL) && (recv(worker, &news, 1, 0) != 1 || news != (char)expected))
+		sender_fail(-ECANCELED, "the dump was aborted");
+	return !sender_error(NULL);
+}
+
+static void answer(int worker, struct reply *reply)
+{
+	reply->err = result(reply->error);
+	send(worker, reply, sizeof(*reply), MSG_NOSIGNAL);
+}
+
+int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX])
+{
+	struct reply reply = {0};
+
+	follow(worker);
+	reply.totals.before = sender_take_bytes();
+	if (hear(worker, TRACKER_FROZEN))
+		write_plan(images);
+	answer(worker, &reply);
+	if (!sender_error(NULL))
+		last_round();
+	if (hear(worker, TRACKER_DUMPED))
+		after_dump(verify);
+	reply.totals.frozen = sender_take_bytes();
+	answer(worker, &reply);
+	return result(error);
+}
+
+/* ---- the dump worker ---- */
+
+void tracker_prepare_criu(int tracker)
+{
+	char id[16];
+
+	if (tracker < 0)
+		return;
+	snprintf(id, sizeof(id), "%u", task_flags_reader());
+	setenv(MEMORY_FLAGS_ENV, id, 1);
+}
+
+void tracker_tell(int tracker, enum tracker_news news)
+{
+	if (tracker >= 0)
+		send(tracker, &(char){(char)news}, 1, MSG_NOSIGNAL);
+}
+
+int tracker_await(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX])
+{
+	struct reply reply;
+	ssize_t n;
+
+	if (tracker < 0)
+		return 0;
+	/* A tracker that exits with unread news causes one ECONNRESET, ahead of its reply. */
+	do
+		n = recv(tracker, &reply, sizeof(reply), 0);
+	while (n < 0 && (errno == EINTR || errno == ECONNRESET));
+	if (n != sizeof(reply))
+		reply = (struct reply){.err = -EPIPE, .error = "the memory tracker was killed"};
+	if (reply.err)
+		snprintf(error, CKPT_ERROR_MAX, "%s", reply.error);
+	*totals = reply.totals;
+	return reply.err;
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The tracker copies the large mappings of a running application to the target, in rounds, so that the freeze
+ * includes only the last changes. It is a process of its own outside the application's namespaces, and it may be
+ * killed at any time. PID lists hold host PIDs and are 0-terminated.
+ *
+ * In the freeze, the tracker serves the dump worker over a socket:
+ *
+ *   worker                      tracker
+ *   tracker_tell(FROZEN)        writes the plan (plan.h), and replies
+ *   tracker_await()
+ *   CRIU dumps the rest         sends the last round
+ *   tracker_tell(DUMPED)        sends what CRIU's code in the processes has changed, and replies
+ *   tracker_await()             once the target has everything
+ */
+#ifndef SSI_CKPT_MEMORY_TRACKER_H
+#define SSI_CKPT_MEMORY_TRACKER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "ckpt/error.h"
+
+/*
+ * Returns true if this node can track writes and the application gains from it. `has_alternative` means that
+ * CRIU can pre-copy the memory instead.
+ */
+bool tracker_pays(const pid_t *pids, bool has_alternative);
+
+/* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
+
+struct tracker_hooks {
+	pid_t *(*pids)(void); /* returns the application's processes, which the tracker frees */
+	void (*progress)(uint64_t bytes, uint64_t of);
+	bool (*interrupted)(int wait_ms); /* set by the tracker */
+};
+
+struct tracker_round {
+	uint64_t bytes;	    /* sent in this round */
+	uint64_t left;	    /* changed during this round */
+	uint64_t untracked; /* the memory that is left to CRIU */
+};
+
+void tracker_start(int stream, const struct tracker_hooks *hooks);
+int tracker_round(struct tracker_round *result, char error[CKPT_ERROR_MAX]);
+/*
+ * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the
+ * freeze.
+ */
+int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX]);
+
+/* ---- in the dump worker; `tracker` may be -1 ---- */
+
+enum tracker_news { TRACKER_FROZEN = 'F', TRACKER_DUMPED = 'D' };
+
+struct tracker_totals {
+	uint64_t before, frozen; /* the bytes sent since the last tracker_round(), before and in the freeze */
+};
+
+/* Call before CRIU starts. */
+void tracker_prepare_criu(int tracker);
+void tracker_tell(int tracker, enum tracker_news news);
+/* Returns 0, or -errno with a message in `error`. -EAGAIN means that another attempt may succeed. */
+int tracker_await(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX]);
+
+#endif

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The parts of the tracker. One rule makes them right: a page counts as unchanged only if its page table entry
+ * is still write-protected. Where a write could bypass the page tables, the pages are compared by their hashes.
+ * Failures are reported with sender_fail().
+ */
+#ifndef SSI_CKPT_MEMORY_TRACKER_INT_H
+#define SSI_CKPT_MEMORY_TRACKER_INT_H
+
+#include "ckpt/memory/plan.h"
+#include "ckpt/memory/tracker.h"
+
+enum tracker_stage {
+	STAGE_ATTACHES, /* processes may be stopped to attach to them */
+	STAGE_FOLLOWS,	/* CRIU may seize the processes at any moment */
+	STAGE_FROZEN,	/* the processes are frozen, and the plan is final */
+	STAGE_DUMPED,	/* CRIU has finished; only the code that it injected has run since the last round */
+};
+
+/* tracker.c. Returns true for a child of vfork(). */
+bool tracker_borrows_memory(pid_t pid);
+
+/* settle.c. Returns false if some call may still be in progress. */
+bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms));
+/* Returns true if a process uses asynchronous I/O, whose end cannot be observed. */
+bool settle_is_impossible(const pid_t *pids);
+
+/*
+ * private.c and shared.c have the same functions:
+ *
+ *   collect  finds the mappings and marks their changed pages; returns the marked bytes
+ *   distrust marks all pages that the target has
+ *   send     sends the marked pages; with `keep`, they stay marked
+ *   plan     adds the memory that CRIU need not dump
+ *   verify   makes the target compare the memory in the plan
+ *   bytes    returns the resident size of the tracked memory
+ */
+uint64_t private_collect(const pid_t *pids, enum tracker_stage stage);
+void private_distrust(void);
+void private_send(enum tracker_stage stage, bool keep);
+void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
+void private_verify(void);
+uint64_t private_bytes(void);
+void private_forget_exited(void);
+/* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
+uint64_t private_eligible_bytes(pid_t pid, bool may_share);
+
+uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage);
+void shared_distrust(void);
+void shared_send(bool keep);
+void shared_plan(struct plan *plan);
+void shared_verify(void);
+uint64_t shared_bytes(void);
+uint64_t shared_eligible_bytes(const pid_t *pids);
+
+#endif

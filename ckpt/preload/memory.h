@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The hooks for the memory that the memory stream carries. See ckpt/memory/plan.h. */
+#ifndef SSI_CKPT_PRELOAD_MEMORY_H
+#define SSI_CKPT_PRELOAD_MEMORY_H
+
+#include <stdbool.h>
+
+#include "ckpt/error.h"
+
+/* memory_hide.c. Returns true if it has replaced the file that CRIU opens. *fd may then be -1, with errno set. */
+bool memory_open_smaps(int dir, const char *path, int *fd);
+
+/* memory_place.c. Call after CRIU has opened a file. */
+void memory_opened(const char *path);
+/* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
+int memory_place(int images, char error[CKPT_ERROR_MAX]);
+
+#endif

@@ -1,0 +1,348 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Preloaded into CRIU during a restore, to receive the memory stream and to give its pages to the restored
+ * processes without copying them. See ckpt/memory/plan.h.
+ *
+ * A shared segment replaces the memfd that CRIU creates for it. A private area is inherited along the forks that
+ * lead to its process. That process moves it into the carrier's part of CRIU's region. When the restorer has
+ * finished, remote calls move each range over the empty mapping that CRIU has created.
+ */
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/rseq.h>
+#include <linux/sched.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/ptrace.h>
+#include <sys/uio.h>
+
+#include "ckpt/criu/criu.h"
+#include "ckpt/events/tracee.h"
+#include "ckpt/images/images.h"
+#include "ckpt/memory/plan.h"
+#include "ckpt/memory/receiver.h"
+#include "ckpt/preload/memory.h"
+#include "ckpt/preload/plugin.h"
+#include "ckpt/task/remote.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define EXPORTED    __attribute__((visibility("default")))
+#define SHMEM_IMAGE "pagemap-shmem-%" PRIu64 ".img"
+#define MOVE	    (MREMAP_MAYMOVE | MREMAP_FIXED)
+
+static struct received_area *areas; /* NULL without a memory stream */
+static struct plan plan;
+/*
+ * Shared with all children, and indexed like the plan. It holds the address of a process's part of the region,
+ * and 1 for a segment that was handed over.
+ */
+static uint64_t *placed;
+static void **anchor;		      /* for each segment in the plan, a mapping through which it is opened */
+static const struct plan_entry *self; /* the process that this one becomes, or NULL */
+
+static void __attribute__((noreturn)) give_up(const char *what)
+{
+	dprintf(STDERR_FILENO, "%s: %s\n", what, strerror(errno));
+	_exit(1);
+}
+
+/* ---- receiving ---- */
+
+/* The source reports a failure, and the restore is then abandoned. */
+static void receive(void)
+{
+	areas = must(calloc(MEMORY_AREAS, sizeof(*areas)));
+	if (memory_receive(MEMORY_STREAM_FD, areas) < 0)
+		_exit(1);
+	close(MEMORY_STREAM_FD);
+}
+
+/* CRIU's children close all fds but inherit mappings. A writable mapping would prevent F_SEAL_WRITE. */
+static void *anchor_segment(struct received_area *area)
+{
+	_close_ int fd = -1;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", area->file);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return mmap(NULL, MEMORY_PAGE, PROT_NONE, MAP_SHARED, fd, 0);
+}
+
+static void load_plan(void)
+{
+	errno = -(plan_load(&plan, criu_get_image_dir()) ?: plan_fits(&plan, areas) ? 0 : -EPROTO);
+	if (errno)
+		give_up(MEMORY_PLAN_FILE);
+	placed = mmap(NULL, (plan.n + 1) * sizeof(*placed), PROT_READ | PROT_WRITE,
+		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (placed == MAP_FAILED)
+		give_up("mmap");
+	anchor = must(calloc(plan.n + 1, sizeof(*anchor)));
+	plan_each(e, &plan)
+		if (e->kind == PLAN_SEGMENT)
+			anchor[e - plan.entry] = anchor_segment(&areas[e->area]);
+	for (size_t i = 0; i < MEMORY_AREAS; i++)
+		if (areas[i].segment)
+			close(take_fd(areas[i].file));
+}
+
+/* ---- shared segments ---- */
+
+static struct {
+	int fd;
+	unsigned int flags;
+} newest_memfd = {.fd = -1};
+
+EXPORTED int memfd_create(const char *name, unsigned int flags)
+{
+	newest_memfd.flags = flags;
+	return newest_memfd.fd = (int)syscall(SYS_memfd_create, name, flags);
+}
+
+/* CRIU has just created the segment, and now looks for its pages. memory_place() reports a failure. */
+static void hand_over(const struct plan_entry *e)
+{
+	const uintptr_t at = (uintptr_t)anchor[e - plan.entry];
+	const int created = take_fd(newest_memfd.fd);
+	_close_ int fd = -1;
+	char path[80];
+
+	if (created < 0 || newest_memfd.flags & MFD_HUGETLB)
+		return;
+	snprintf(path, sizeof(path), "/proc/self/map_files/%" PRIxPTR "-%" PRIxPTR, at,
+		 at + (uintptr_t)MEMORY_PAGE);
+	fd = open(path, O_RDWR | O_CLOEXEC);
+	if (fd < 0 || (!(newest_memfd.flags & MFD_ALLOW_SEALING) && fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL) < 0))
+		return;
+	placed[e - plan.entry] = dup2(fd, created) >= 0;
+}
+
+void memory_opened(const char *path)
+{
+	const int saved = errno;
+	uint64_t inode;
+
+	/* The first image is a FIFO, which is written only after the end of the stream. */
+	if (!areas && strcmp(path, CKPT_FIRST) == 0 && getenv(MEMORY_STREAM_ENV))
+		receive();
+	else if (areas && !placed && strcmp(path, "pstree.img") == 0)
+		load_plan();
+	else if (placed && sscanf(path, SHMEM_IMAGE, &inode) == 1)
+		plan_each(e, &plan)
+			if (e->kind == PLAN_SEGMENT && e->segment.inode == inode)
+				hand_over(e);
+	errno = saved;
+}
+
+/* ---- passing the private areas down ---- */
+
+enum passing { PASS_BEFORE_FORK, PASS_IN_CHILD, PASS_IN_PARENT };
+
+static void pass_area(struct received_area *area, bool wanted, enum passing step)
+{
+	if (!area->base)
+		return;
+	if (wanted)
+		madvise(area->base, area->pages * MEMORY_PAGE,
+			step == PASS_BEFORE_FORK ? MADV_DOFORK : MADV_DONTFORK);
+	else if (step == PASS_IN_CHILD)
+		area->base = NULL;
+}
+
+static void pass_areas(pid_t child, enum passing step)
+{
+	plan_each(p, &plan) {
+		const bool has_ranges = p->kind == PLAN_PROCESS && p->process.carrier;
+		const bool wanted = has_ranges && plan_may_lead_to(&plan, child, p->pid);
+
+		plan_each_range(r, &plan, p)
+			if (has_ranges)
+				pass_area(&areas[r->area], wanted, step);
+	}
+}
+
+/* The restorer unmaps the areas in all other processes. If CRIU kept them, each write would copy a page. */
+static void release_areas(void)
+{
+	for (size_t i = 0; i < MEMORY_AREAS; i++)
+		if (areas[i].base)
+			received_area_free(&areas[i]);
+}
+
+EXPORTED long syscall(long number, ...)
+{
+	static long (*real)(long, ...);
+	static bool is_child;
+	const struct clone_args *clone;
+	long arg[6], result;
+	va_list more;
+	pid_t child;
+	int saved;
+
+	real = real ?: (long (*)(long, ...))dlsym(RTLD_NEXT, "syscall");
+	va_start(more, number);
+	for (int i = 0; i < 6; i++)
+		arg[i] = va_arg(more, long);
+	va_end(more);
+	clone = (const void *)arg[0];
+	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
+		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
+	child = *(const pid_t *)clone->set_tid;
+	pass_areas(child, PASS_BEFORE_FORK);
+	result = real(number, arg[0], arg[1]);
+	saved = errno;
+	pass_areas(child, result ? PASS_IN_PARENT : PASS_IN_CHILD);
+	if (result == 0) {
+		is_child = true;
+		self = plan_process(&plan, child);
+	} else if (result > 0 && !is_child) {
+		release_areas();
+	}
+	errno = saved;
+	return result;
+}
+
+/* ---- surviving the restorer ---- */
+
+static bool fill_carrier(uint64_t part)
+{
+	plan_each_range(r, &plan, self) {
+		const uint64_t len = r->range.end - r->range.start;
+		char *base = areas[r->area].base;
+
+		if (!base || mremap(base + r->range.offset, len, len, MOVE,
+				    (void *)(memory_huge_ceil(part) + r->range.slot)) == MAP_FAILED)
+			return false;
+	}
+	plan_each_range(r, &plan, self)
+		areas[r->area].base = NULL; /* other mappings may take these addresses */
+	placed[self - plan.entry] = part;
+	return true;
+}
+
+/*
+ * The region gets an address that the restored process does not use. For the carrier, CRIU is told its final
+ * address, so the restorer does not move it, and the carrier's part of the region stays as it is.
+ */
+EXPORTED void *mmap64(void *at, size_t size, int protection, int flags, int fd, off64_t offset)
+{
+	if (self && self->process.carrier && !placed[self - plan.entry]) {
+		const uint64_t carrier = self->process.carrier, carrier_size = self->process.carrier_size;
+
+		if (!at && protection == PROT_NONE && size > carrier_size &&
+		    size <= self->process.region_size)
+			return mmap((void *)(carrier + carrier_size), size, protection,
+				    flags | MAP_FIXED_NOREPLACE, fd, offset);
+		if (flags & MAP_GROWSDOWN && size == carrier_size)
+			return fill_carrier((uintptr_t)at) ? (void *)carrier : MAP_FAILED;
+	}
+	return mmap(at, size, protection, flags, fd, offset);
+}
+
+/* ---- the final addresses ---- */
+
+/* The kernel has written the CPU numbers of this node to the rseq areas, which the ranges replace. */
+struct rseq_copies {
+	struct rseq_copy {
+		uint64_t address;
+		char data[offsetof(struct rseq, end)];
+	} *list;
+	size_t n, size;
+};
+
+static bool copy_rseq(pid_t pid, struct rseq_copy *copy, bool write)
+{
+	const struct iovec here = {copy->data, sizeof(copy->data)},
+			   there = {(void *)copy->address, here.iov_len};
+
+	return (write ? process_vm_writev : process_vm_readv)(pid, &here, 1, &there, 1, 0) ==
+	       (ssize_t)here.iov_len;
+}
+
+static int save_rseq(pid_t pid, struct rseq_copies *all)
+{
+	_closedir_ DIR *d = NULL;
+	struct dirent *e;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/task", pid);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		struct __ptrace_rseq_configuration rseq = {0};
+
+		trace(PTRACE_GET_RSEQ_CONFIGURATION, atoi(e->d_name), sizeof(rseq), &rseq);
+		if (!rseq.rseq_abi_pointer)
+			continue;
+		all->list = grow(all->list, &all->size, all->n * sizeof(*all->list), sizeof(*all->list));
+		all->list[all->n].address = rseq.rseq_abi_pointer;
+		if (!copy_rseq(pid, &all->list[all->n++], false))
+			return -EFAULT;
+	}
+	return d ? 0 : -errno;
+}
+
+static long move_ranges(struct remote *r, const struct plan_entry *p)
+{
+	const uint64_t part = placed[p - plan.entry], size = p->process.carrier_size;
+	long result = part ? remote_call(r, SYS_madvise, part, size, MADV_DOFORK) : -ENOENT;
+
+	plan_each_range(e, &plan, p) {
+		const uint64_t len = e->range.end - e->range.start;
+
+		if (result >= 0)
+			result = remote_call(r, SYS_mremap, memory_huge_ceil(part) + e->range.slot, len, len,
+					     MOVE, e->range.start);
+	}
+	if (result < 0)
+		return result;
+	return remote_call(r, SYS_munmap, p->process.carrier - MEMORY_PAGE,
+			   MEMORY_PAGE + size + p->process.region_size);
+}
+
+static int place_process(const struct plan_entry *p)
+{
+	struct rseq_copies rseq = {0};
+	struct remote r = {0};
+	long err = remote_select(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
+	const int late = remote_end(&r);
+
+	for (size_t i = 0; !err && i < rseq.n; i++)
+		err = copy_rseq(r.tid, &rseq.list[i], true) ? 0 : -EFAULT;
+	free(rseq.list);
+	return (int)err ?: late;
+}
+
+/* A segment has no image if the application has released it since the last round. */
+static bool lacks_segment(int images, const struct plan_entry *e)
+{
+	char image[64];
+
+	snprintf(image, sizeof(image), SHMEM_IMAGE, e->segment.inode);
+	return !placed[e - plan.entry] && faccessat(images, image, F_OK, 0) == 0;
+}
+
+int memory_place(int images, char error[CKPT_ERROR_MAX])
+{
+	if (!placed && faccessat(images, MEMORY_PLAN_FILE, F_OK, 0) == 0) {
+		snprintf(error, CKPT_ERROR_MAX, "the CRIU that received the application's memory has exited");
+		return -ENOENT;
+	}
+	plan_each(e, &plan) {
+		const int err = e->kind == PLAN_PROCESS && e->process.carrier ? place_process(e) : 0;
+
+		if (err) {
+			snprintf(error, CKPT_ERROR_MAX, "cannot put the memory of process %d in place: %s",
+				 e->pid, strerror(-err));
+			return err;
+		}
+		if (e->kind == PLAN_SEGMENT && lacks_segment(images, e)) {
+			snprintf(error, CKPT_ERROR_MAX, "cannot put a shared memory segment in place");
+			return -ENOENT;
+		}
+	}
+	return 0;
+}

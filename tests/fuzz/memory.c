@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Fuzz the receiver of the memory stream from another node. The bytes after the end of the stream are taken as the
+ * plan. A plan that is accepted must name only memory that exists.
+ */
+#include <linux/mman.h>
+#include <sched.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+
+#include "ckpt/memory/plan.h"
+#include "ckpt/memory/receiver.h"
+#include "fuzz.h"
+
+#define PLAN_MAX 64
+
+int sched_setscheduler(pid_t pid, int policy, const struct sched_param *param)
+{
+	return 0;
+}
+
+/* Nobody reads the replies. */
+ssize_t send(int fd, const void *data, size_t len, int flags)
+{
+	return (ssize_t)len;
+}
+
+/* A short input could allocate gigabytes of huge pages. */
+int madvise(void *at, size_t len, int advice)
+{
+	return advice == MADV_COLLAPSE ? 0 : (int)syscall(SYS_madvise, at, len, advice);
+}
+
+static void check_plan(const struct plan *plan, const struct received_area *areas)
+{
+	plan_each(p, plan) {
+		if (p->kind != PLAN_PROCESS)
+			continue;
+		fuzz_check(plan_may_lead_to(plan, p->pid, p->pid));
+		plan_may_lead_to(plan, plan->entry->pid, p->pid);
+		plan_each_range(r, plan, p) {
+			const volatile char *first = areas[r->area].base + r->range.offset;
+
+			(void)first[0];
+			(void)first[r->range.end - r->range.start - 1];
+		}
+	}
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	static struct received_area areas[MEMORY_AREAS];
+	struct plan_entry entries[PLAN_MAX];
+	struct plan plan = {entries};
+	int ends[2];
+	ssize_t n;
+
+	fuzz_check(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
+	fuzz_check(write(ends[1], data, size) == (ssize_t)size);
+	shutdown(ends[1], SHUT_WR);
+	if (memory_receive(ends[0], areas) == 0 && (n = read(ends[0], entries, sizeof(entries))) > 0) {
+		plan.n = (size_t)n / sizeof(*entries);
+		if (plan_fits(&plan, areas))
+			check_plan(&plan, areas);
+	}
+	for (size_t i = 0; i < MEMORY_AREAS; i++)
+		if (areas[i].pages)
+			received_area_free(&areas[i]);
+	close(ends[0]);
+	close(ends[1]);
+	return 0;
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The source's steps that set up the memory stream; see move_memory.h. move_rounds.c runs its rounds. */
+#include "move_memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "move_source.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member.h"
+
+#define VERIFY_ENV "NETD_VERIFY" /* the tests set it to 1 */
+
+enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
+
+bool move_verifies(struct netd *n)
+{
+	return member_setting_uint(n->member, "verify") || strcmp(getenv(VERIFY_ENV) ?: "", "1") == 0;
+}
+
+static json_t *offer_of(const struct move_source *s)
+{
+	return json_object_get(s->checked, "memory_stream");
+}
+
+void move_memory_choose(struct move_source *s, json_t *answer)
+{
+	s->memory_stream = offer_of(s) && field_true(answer, "memory_stream") &&
+			   member_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+}
+
+/* The target's CRIU starts now, so whether ssi-init migrates cannot change any more. */
+static bool open_stream(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (!s->memory_stream)
+		return false;
+	s->alone = s->alone && field_true(offer_of(s), "alone");
+	return move_steps_stream(s, "move-memory",
+				 move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false));
+}
+
+const struct step source_memory_stream = {.begin = open_stream,
+					  .what = "cannot open a stream to the target node"};
+
+static bool track(void *arg)
+{
+	struct move_source *s = arg;
+	_close_ int stream = take_fd(s->stream);
+	json_t *request;
+
+	if (!s->memory_stream)
+		return false;
+	s->to_undo = true;
+	request = move_image_request("memory-track", s->app);
+	json_object_set_new(request, "verify", json_boolean(move_verifies(s->netd)));
+	return steps_supervisor_fd(&s->steps, request, stream, MOVE_PEER_MS);
+}
+
+const struct step source_memory_track = {.begin = track, .what = "cannot track the application's memory"};

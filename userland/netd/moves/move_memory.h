@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The memory stream (ckpt/memory/stream.h) of an application with large mappings. It is opened before pre-copy, and
+ * makes the target start its CRIU, which receives the pages. Other applications, and those with a supervisor of
+ * release 0.2 on either node, use CRIU's pre-dumps instead.
+ */
+#ifndef SSI_MOVE_MEMORY_H
+#define SSI_MOVE_MEMORY_H
+
+#include "userland/netd/apps/steps.h"
+
+struct move_source;
+
+/* Returns true if the target compares its copy with the source during the freeze. */
+bool move_verifies(struct netd *n);
+/* Sets s->memory_stream from the target's answer to the dry run of "move-prepare". */
+void move_memory_choose(struct move_source *s, json_t *answer);
+/* Open the stream, and hand it to the source's supervisor. */
+extern const struct step source_memory_stream, source_memory_track;
+
+#endif

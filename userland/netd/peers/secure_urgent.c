@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The priority of the relay threads. A stream that carries gigabytes must not take the application's CPU, but its
+ * last bytes are part of the freeze. It therefore gets real-time priority when an urgent stream of its group opens.
+ */
+#include <pthread.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include "secure_int.h"
+
+#define URGENT_PRIORITY 2 /* the event loop uses 3 */
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static LIST_HEAD(, secure_urgency) relays;
+
+void secure_urgency_begin(struct secure_urgency *own)
+{
+	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
+	const struct secure_urgency *other;
+
+	own->thread = gettid();
+	pthread_mutex_lock(&lock);
+	LIST_INSERT_HEAD(&relays, own, link);
+	LIST_FOREACH(other, &relays, link)
+		if (own->ahead && (other == own || (own->group && other->group == own->group)))
+			sched_setscheduler(other->thread, SCHED_RR, &urgent);
+	pthread_mutex_unlock(&lock);
+}
+
+void secure_urgency_end(struct secure_urgency *own)
+{
+	pthread_mutex_lock(&lock);
+	LIST_REMOVE(own, link);
+	pthread_mutex_unlock(&lock);
+}

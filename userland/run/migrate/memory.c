@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Runs the memory tracker (ckpt/memory/tracker.h) on the source node. The tracker lives from `memory-track` to the
+ * end of the migration. Its requests are independent of the others, so they can overlap with `round`.
+ */
+#include <errno.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+
+#include "ckpt/memory/tracker.h"
+#include "ckpt/processes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/migrate/migrate_int.h"
+
+#define PROGRESS_MS 250
+#define REMEDY	    "the application continues to run; try again"
+
+/* ---- In the tracker ---- */
+
+static struct jsonline *supervisor;
+
+static void report(json_t *line)
+{
+	jsonline_send(supervisor, line, NULL, 0);
+	json_decref(line);
+}
+
+static void progress(uint64_t bytes, uint64_t of)
+{
+	static int64_t told_ms;
+
+	told_ms = told_ms ?: monotonic_ms();
+	if (monotonic_ms() - told_ms < PROGRESS_MS)
+		return;
+	told_ms = monotonic_ms();
+	report(json_pack("{s{ss ss sI sI}}", "event", "kind", "progress", "what", "memory", "bytes",
+			 (json_int_t)bytes, "of", (json_int_t)of));
+}
+
+/* The list includes workers that were started after the tracker, but those have no large mappings. */
+static pid_t *list_pids(void)
+{
+	return space_pids(&run.space);
+}
+
+static int run_round(char error[CKPT_ERROR_MAX])
+{
+	const int64_t began_ms = monotonic_ms();
+	struct tracker_round round;
+	const int err = tracker_round(&round, error);
+
+	if (!err)
+		report(json_pack("{sI sI sI sI}", "bytes", (json_int_t)round.bytes, "left",
+				 (json_int_t)round.left, "untracked", (json_int_t)round.untracked, "ms",
+				 (json_int_t)(monotonic_ms() - began_ms)));
+	return err;
+}
+
+/* After its work the tracker waits to be killed, because ending the protection would lengthen the freeze. */
+static int track(struct jsonline *to, json_t *order, int stream)
+{
+	char error[CKPT_ERROR_MAX] = "";
+	json_t *command;
+	int err = 0;
+
+	prctl(PR_SET_NAME, "ssi-tracker");
+	supervisor = to;
+	tracker_start(stream, &(struct tracker_hooks){.pids = list_pids, .progress = progress});
+	while (!err && jsonline_recv(to, &command) > 0) {
+		err = field_equals(command, "do", "round")
+			      ? run_round(error)
+			      : tracker_finish(jsonline_take_fd(to), field_string(order, "dir"),
+					       field_true(order, "verify"), error);
+		json_decref(command);
+	}
+	return err ? migrate_report(to, err, 0, error) : 0;
+}
+
+/* ---- In the supervisor ---- */
+
+static struct {
+	struct worker worker;
+	struct supervisor_request rq; /* the pending `memory-round` */
+	bool asked;
+	uint64_t bytes;		    /* sent in the requested rounds */
+	char error[CKPT_ERROR_MAX]; /* why the tracker has ended */
+} tracker;
+
+static void end_tracker(const char *why)
+{
+	if (tracker.worker.busy || !*tracker.error)
+		snprintf(tracker.error, sizeof(tracker.error), "%s", why);
+	worker_dismiss(&tracker.worker);
+	if (tracker.asked)
+		supervisor_error(tracker.rq, REMEDY, "%s", tracker.error);
+	tracker.asked = false;
+}
+
+void migrate_memory_stop(void)
+{
+	end_tracker("the operation was aborted");
+}
+
+static void on_tracker_exit(void)
+{
+	end_tracker("the memory tracker was killed");
+}
+
+static void on_tracker_message(json_t *message)
+{
+	json_t *event = json_object_get(message, "event");
+
+	if (event) {
+		supervisor_event(json_incref(event));
+	} else if (field_string(message, "error")) {
+		end_tracker(field_string(message, "error"));
+	} else if (tracker.asked) {
+		tracker.asked = false;
+		tracker.bytes += (uint64_t)field_int(message, "bytes");
+		supervisor_ok(tracker.rq, json_copy(message));
+	}
+}
+
+json_t *migrate_memory_offer(const pid_t *pids)
+{
+	uint64_t ino[3];
+
+	if (!tracker_pays(pids, migrate_tracks()))
+		return NULL;
+	migrate_pipes(ino, false);
+	return json_pack("{s[III] sb}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1], (json_int_t)ino[2],
+			 "alone", run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid));
+}
+
+void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)
+{
+	_close_ int stream = fd;
+	int err;
+
+	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+		return;
+	migrate_memory_stop();
+	tracker.rq = rq;
+	tracker.bytes = 0;
+	*tracker.error = '\0';
+	tracker.worker.on_message = on_tracker_message;
+	tracker.worker.ended = on_tracker_exit;
+	err = stream < 0 || !field_string(args, "dir")
+		      ? -EINVAL
+		      : worker_fork(&tracker.worker, track, json_incref(args), take_fd(stream));
+	if (err < 0)
+		migrate_answer_error(REMEDY, strerror(-err));
+	else
+		migrate_answer_ok(NULL);
+}
+
+void migrate_memory_round(struct supervisor_request rq, json_t *args, int fd)
+{
+	close_fd(&fd);
+	if (tracker.asked) {
+		supervisor_error(rq, "wait until it has finished", "another round is in progress");
+		return;
+	}
+	tracker.rq = rq;
+	tracker.asked = true;
+	/* A tracker that has failed reports its reason next. */
+	if (worker_tell(&tracker.worker, "round") < 0 && !tracker.worker.busy)
+		on_tracker_exit();
+}
+
+const char *migrate_memory_error(void)
+{
+	return tracker.worker.busy ? NULL
+	       : *tracker.error	   ? tracker.error
+				   : "the memory is not being tracked";
+}
+
+int migrate_memory_follow(void)
+{
+	json_t *command = json_pack("{ss}", "do", "finish");
+	int ends[2] = {-1, -1};
+
+	/* If the tracker has just died, the worker finds its end of the socket closed. */
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 && tracker.worker.busy)
+		jsonline_send(&tracker.worker.line, command, &ends[1], 1);
+	close_fd(&ends[1]);
+	json_decref(command);
+	return ends[0];
+}
+
+void migrate_memory_hurry(void)
+{
+	if (tracker.worker.busy)
+		sched_setscheduler(tracker.worker.pid, SCHED_RR,
+				   &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
+}
+
+void migrate_memory_count(json_t *held, json_t *reply)
+{
+	const json_int_t before = field_int(held, "memory_before"), frozen = field_int(held, "memory_frozen");
+
+	if (!migration.terms.memory_stream)
+		return;
+	json_object_update_new(reply, json_pack("{sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
+						"followed_bytes", before, "memory_stream_bytes",
+						(json_int_t)tracker.bytes + before + frozen));
+}
+
+void migrate_memory_requester_gone(unsigned int conn)
+{
+	if (tracker.rq.conn == conn && run.state == RUN_RUNNING)
+		migrate_memory_stop();
+}

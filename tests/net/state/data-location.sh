@@ -91,7 +91,7 @@ wait_for "the restore" 10 on n2 netctl restore /share/saved
 on n2 sh -c "echo restored >$D/file"
 stop db
 assert_eq "$(content n1 db)" "n2 restored"
-wait_copies "n1 old 4, n2 current 5, n3 old 3, n3 replaced null"
+wait_copies "n1 old 4, n2 current 5, n2 replaced null, n3 old 3, n3 replaced null"
 
 step "a restore also replaces a directory that is missing"
 on n2 rm -r $D

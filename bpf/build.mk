@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/loaders/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines open_sockets task_state tcp_connections)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines file_writes open_sockets task_state tcp_connections)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new && mv $@.new $@
@@ -56,6 +56,9 @@ $(call bpf_obj,bpf/migrate/open_sockets.bpf.c)
 
 # Reports the remaining time of the system calls that a dump interrupts.
 $(call bpf_obj,bpf/migrate/deadlines.bpf.c)
+
+# Reports the ranges that an application writes to its files.
+$(call bpf_obj,bpf/migrate/file_writes.bpf.c)
 
 # Iterators over the attributes of threads and mappings.
 $(call bpf_obj,bpf/migrate/task_state.bpf.c)

@@ -76,12 +76,18 @@ static int hide_connections(struct ckpt_job *j)
 	return pids ? fastpath_export(pids, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error) : 0;
 }
 
+static int pack_data(struct ckpt_job *j)
+{
+	if (j->data_stream)
+		return ckpt_data_mark_streamed(j->dir, j->error);
+	return j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
+			 : ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
+}
+
 static int pack_directories(struct ckpt_job *j)
 {
-	int err = j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
-			    : ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
+	const int err = pack_data(j) ?: ckpt_data_name(j->dir, migrated_dirs(j), j->error);
 
-	err = err ?: ckpt_data_name(j->dir, migrated_dirs(j), j->error);
 	return err || !j->own_ipc ? err : ckpt_shm_pack(j->dir, j->error);
 }
 
@@ -183,5 +189,7 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 		err = end_dump(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);
-	return err ?: ckpt_data_round(j->dir, base, j->data, j->rounds == 0, false, j->error);
+	return err
+		       ?: ckpt_data_round(j->dir, base, j->data_stream ? NULL : j->data, j->rounds == 0,
+					  false, j->error);
 }

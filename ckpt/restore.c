@@ -93,12 +93,13 @@ static int patch_images(struct ckpt_job *j)
  */
 static int place_directories(struct ckpt_job *j, pid_t *syncs)
 {
-	int err;
+	int err = 0;
 
 	if (!j->copy_data || !*j->data)
 		return 0;
-	err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
-			: ckpt_data_unpack(j->dir, j->data, j->error);
+	if (!ckpt_data_is_streamed(j->dir))
+		err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
+				: ckpt_data_unpack(j->dir, j->data, j->error);
 	err = err ?: j->reached(j, CKPT_UNPACKED);
 	if (err)
 		return err;

@@ -20,6 +20,7 @@
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/layers.h"
 
+#define STREAMED    "data.streamed"
 #define SHM_ARCHIVE "shm.tar"
 
 void data_archive(char *out, size_t size, const char *images, int i)
@@ -95,6 +96,25 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 		err = unpack(archive, copy, dirs[i], error) ?: unpack_space(images, i, copy, dirs[i], error);
 	}
 	return err;
+}
+
+int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" STREAMED, images);
+	if (mknod(path, S_IFREG | 0600, 0) == 0)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
+	return -EIO;
+}
+
+bool ckpt_data_is_streamed(const char *images)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" STREAMED, images);
+	return access(path, F_OK) == 0;
 }
 
 /* ---- resolved paths ---- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Data directories (ssi-run --data), which migrate with the processes. They are passed as NULL-terminated
+ * Data directories (ssi-run --data), which migrate with the processes. Checkpoints, and migrations with a
+ * supervisor of release 0.2, contain them as archives. They are passed as NULL-terminated
  * lists of absolute paths. lib/appfiles/data_place.h has the steps that swap them into place.
  *
  *   source, frozen      pack     archives everything into the image directory
@@ -32,6 +33,10 @@ int ckpt_data_round(const char *images, const char *base, char *const *dirs, boo
 		    char error[CKPT_ERROR_MAX]);
 int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
 			  char error[CKPT_ERROR_MAX]);
+
+/* A mark in the images says that the staging copies are filled by a stream (datastream/stream.h) instead. */
+int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX]);
+bool ckpt_data_is_streamed(const char *images);
 
 /*
  * Returns the directories as the processes see them, with root-owned symlinks resolved. The result is valid

@@ -18,12 +18,12 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data_int.h"
+#include "ckpt/datadir/data_sum.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
 
-#define BLOCK	   8192UL	/* the page size of most databases */
+#define BLOCK	   DATA_BLOCK
 #define CHUNK_SIZE (32 * BLOCK) /* read size, and maximum length of a piece */
-#define WORDS	   (BLOCK / 8)
 #define NONE	   UINT64_MAX
 
 /* Header of each file in the stream. It is followed by the path and by pieces that lie within `size`. */
@@ -61,20 +61,14 @@ struct data_blocks {
 	struct sum had; /* next block of the current file that the target has */
 	uint64_t size;	/* size of the current file */
 	uint64_t n;	/* checksums written to `after` for the current file */
-	uint64_t key[WORDS], buf[CHUNK_SIZE / 8];
+	uint64_t key[DATA_WORDS], buf[CHUNK_SIZE / 8];
 };
 
-/*
- * NH, the hash of UMAC, on 64-bit words. The key is secret, so any two different blocks collide with
- * probability 2^-64.
- */
 static struct sum checksum(const uint64_t *key, const uint64_t *data, uint64_t block)
 {
-	unsigned __int128 sum = 0;
+	const struct data_sum sum = data_sum(key, data);
 
-	for (size_t i = 0; i < WORDS; i += 2)
-		sum += (unsigned __int128)(data[i] + key[i]) * (data[i + 1] + key[i + 1]);
-	return (struct sum){block, (uint64_t)sum, (uint64_t)(sum >> 64)};
+	return (struct sum){block, sum.low, sum.high};
 }
 
 static uint64_t round_up(uint64_t size)

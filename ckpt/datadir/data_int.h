@@ -75,6 +75,8 @@ struct data_space {
 	FILE *out;
 	bool failed;
 };
+/* Returns the bytes to preallocate in the copy of the regular file `fd`, or 0. */
+uint64_t data_space_reserved(int fd, uint64_t size, uint64_t allocated);
 void data_space_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated);
 int data_space_end(struct data_space *s);
 int data_space_put_all(const char *images, int i, int dir);

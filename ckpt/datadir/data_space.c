@@ -29,9 +29,8 @@ static void space_path(char out[PATH_MAX], const char *images, int i)
 /* ---- source ---- */
 
 /* Excess blocks can also be parity, as on ZFS, or the speculative preallocation of XFS. */
-static bool excess_is_reserved(int dir, const char *path)
+static bool excess_is_reserved(int fd)
 {
-	_close_ int fd = data_open_regular(dir, path, O_RDONLY);
 	struct fsxattr attr;
 	struct statfs fs;
 
@@ -43,14 +42,27 @@ static bool excess_is_reserved(int dir, const char *path)
 	       fs.f_type == F2FS_SUPER_MAGIC || fs.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
+static bool is_allocated(uint64_t size, uint64_t allocated)
+{
+	return allocated >= size && allocated >= DATA_SLACK(0);
+}
+
+uint64_t data_space_reserved(int fd, uint64_t size, uint64_t allocated)
+{
+	if (!is_allocated(size, allocated))
+		return 0;
+	return allocated >= size + DATA_SLACK(size) && excess_is_reserved(fd) ? allocated : size;
+}
+
 void data_space_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated)
 {
+	_close_ int fd = -1;
 	char list[PATH_MAX];
 
-	if (allocated < size || allocated < DATA_SLACK(0) || s->failed)
+	if (!is_allocated(size, allocated) || s->failed)
 		return;
-	if (allocated < size + DATA_SLACK(size) || !excess_is_reserved(s->dir, path))
-		allocated = size;
+	fd = data_open_regular(s->dir, path, O_RDONLY);
+	allocated = data_space_reserved(fd, size, allocated);
 	space_path(list, s->images, s->i);
 	s->out = s->out ?: fopen(list, "we");
 	s->failed = !s->out || fprintf(s->out, "%" PRIu64 " %s%c", allocated, path, 0) < 0;

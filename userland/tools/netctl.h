@@ -44,6 +44,7 @@ enum value_kind {
 	VALUE_TIME,	   /* 90, 90s, 15m, 1h, 7d */
 	VALUE_PERIOD,	   /* like VALUE_TIME, but not 0 */
 	VALUE_FREEZE_TIME, /* 200ms, 2s; the unit is required */
+	VALUE_RATE,	   /* bytes per second: 50M or 50MB/s */
 	VALUE_SIGNAL,
 	VALUE_CHOICE, /* one of `choices` */
 };
@@ -153,6 +154,7 @@ bool netctl_put_flow(json_t *args, const char *const *words);
 const char *netctl_validate_value(enum value_kind kind, const char *choices, const char *text);
 int netctl_signal_number(const char *text);    /* -1 if invalid */
 int64_t netctl_seconds(const char *text);      /* -1 if invalid */
+int64_t netctl_rate(const char *text);	       /* -1 if not a VALUE_RATE */
 int64_t netctl_milliseconds(const char *text); /* -1 if not a VALUE_FREEZE_TIME */
 
 /* netctl_talk.c */

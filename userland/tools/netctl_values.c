@@ -14,6 +14,8 @@
 #include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
 
+#define RATE_MIN 100000 /* netd accepts no lower --bandwidth */
+
 static bool is_addr(const char *text)
 {
 	struct in6_addr a;
@@ -48,6 +50,14 @@ int64_t netctl_seconds(const char *text)
 	int64_t ms = units_ms(text, 1000);
 
 	return ms < 0 || ms > INT32_MAX * 86400000LL ? -1 : (ms + 999) / 1000;
+}
+
+int64_t netctl_rate(const char *text)
+{
+	const size_t len = strlen(text);
+	_free_ char *size = must(strndup(text, len > 2 && !strcmp(text + len - 2, "/s") ? len - 2 : len));
+
+	return units_bytes(size) >= RATE_MIN ? units_bytes(size) : -1;
 }
 
 int64_t netctl_milliseconds(const char *text)
@@ -389,6 +399,8 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 		return netctl_milliseconds(text) > 0
 			       ? NULL
 			       : "specify a duration above 0 with its unit, such as 200ms or 1.5s";
+	case VALUE_RATE:
+		return netctl_rate(text) > 0 ? NULL : "specify bytes per second, at least 100K, such as 50M";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

@@ -121,12 +121,10 @@ done
 over loader
 
 step "a sparse file may grow while its data directory is copied"
-# The second link makes tar copy the file at any size.
 on n1 mkdir /srv/core
 on n1 ssi-run --detach --name core --data /srv/core python3 -uc '
 import os
 fd = os.open("/srv/core/core", os.O_RDWR | os.O_CREAT)
-os.link("/srv/core/core", "/srv/core/link")
 print("ready")
 while True:
     for at in range(0, 32 << 20, 16384):

@@ -100,20 +100,16 @@ for at in prepared image-complete; do
 done
 assert_eq "$(on n3 netctl cancel redis-server)" unchanged
 
-step "the migration is cancelled while the data directories are being archived"
-# shellcheck disable=SC2016
-on n1 sh -ec 'mkdir /var/tmp/much; echo all >/var/tmp/much/file; mv /usr/bin/tar /usr/bin/tar-open; touch /usr/shut
-	printf "%s\n" "#!/bin/sh" "while [ -e /usr/shut ]; do sleep 0.05; done" "exec tar-open \"\$@\"" >/usr/bin/tar; chmod +x /usr/bin/tar'
+step "the migration is cancelled while the data directories are being copied"
+on n1 sh -ec 'mkdir /var/tmp/much; echo all >/var/tmp/much/file; head -c 20M /dev/zero >/var/tmp/much/large'
 on n1 ssi-run --detach --name much --data /var/tmp/much sleep 1000
 wait_get n2 apps '.[] | select(.app == "much").state' running
-on n2 netctl migrate much n3 >"$TMP/move" 2>&1 &
+on n2 netctl migrate much n3 --bandwidth 100K >"$TMP/move" 2>&1 &
 move=$!
-packs() { on n1 pgrep -f '/usr/bin/tar --create' >/dev/null; }
-wait_for "tar" 20 packs
+wait_for "the copy" 20 on n3 test -e /var/tmp/much.netssi/copy/large
 assert_eq "$(on n2 timeout 20 netctl cancel much)" "migration cancelled; the application continues on n1"
 wait $move && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
-packs && fail "tar is still running"
-on n1 rm /usr/shut
+wait_for "the sender exits" 10 on n1 sh -c '! pgrep -x ssi-data'
 on n2 netctl migrate much n3 >/dev/null
 assert_eq "$(on n3 cat /var/tmp/much/file)" all
 on n2 netctl signal much KILL

@@ -110,3 +110,20 @@ TEST(MoveEnough, AlwaysTerminates)
 }
 
 } // namespace
+
+TEST(MoveThrottle, HalvesUntilNothingIsLeft)
+{
+	std::vector<unsigned int> steps;
+
+	for (unsigned int percent = 0; (percent = move_converge_throttle(percent, 2, 5000, 0));)
+		steps.push_back(percent);
+	EXPECT_EQ(steps, (std::vector<unsigned int>{50, 25, 12, 6, 3, 1}));
+	EXPECT_EQ(move_converge_throttle(50, ROUNDS_THROTTLED_MAX, 5000, 0), 0U);
+}
+
+TEST(MoveThrottle, ShortIterationNeedsNoneUnlessMaxPauseIsShorter)
+{
+	EXPECT_EQ(move_converge_throttle(0, 2, 80, 0), 0U);
+	EXPECT_EQ(move_converge_throttle(0, 2, 80, 1000), 0U);
+	EXPECT_EQ(move_converge_throttle(0, 2, 80, 100), 50U);
+}

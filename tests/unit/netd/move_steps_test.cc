@@ -60,6 +60,9 @@ STEP(streams_here, nullptr, nullptr);
 STEP(prepare, nullptr, nullptr);
 STEP(memory_stream, nullptr, "no stream");
 STEP(memory_track, nullptr, "no tracker");
+STEP(data_stream, nullptr, nullptr);
+STEP(data_send, nullptr, nullptr);
+STEP(data_follow, nullptr, nullptr);
 STEP(rounds, nullptr, "no rounds");
 STEP(limit, nullptr, "too long");
 STEP(notice, nullptr, nullptr);
@@ -138,8 +141,7 @@ void kddm_wait_applied(struct kddm *, uint64_t, const uint32_t *, size_t, unsign
 		       void *)
 {
 }
-void move_rounds_run(struct netd *, const char *, uint64_t, uint32_t, struct move_bulk *, uint64_t, bool,
-		     bool, move_rounds_done_fn *, void *)
+void move_rounds_run(struct move_source *, uint64_t, bool, move_rounds_done_fn *)
 {
 }
 
@@ -197,7 +199,10 @@ TEST_F(MoveSteps, RunInOrder)
 						   "prepare",
 						   "memory_stream",
 						   "memory_track",
+						   "data_stream",
+						   "data_send",
 						   "rounds",
+						   "data_follow",
 						   "limit",
 						   "notice",
 						   "ready",

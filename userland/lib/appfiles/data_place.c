@@ -4,6 +4,7 @@
  *
  *   DIR.netssi            staging directory, accessible only to root
  *   DIR.netssi/copy       incoming content; after the swap, the old content of DIR
+ *   DIR.netssi/spare      incoming entries in the middle of a rename
  *   DIR.netssi/exchanged  symlink with the identity of the incoming content, made before the swap
  *   DIR.netssi/restored   exists if the incoming content is from a checkpoint
  *   DIR.netssi-N          content that is being removed
@@ -41,6 +42,7 @@
 
 #define STAGING_SUFFIX ".netssi"
 #define COPY	       "copy"
+#define SPARE	       "spare"
 #define EXCHANGED      "exchanged"
 #define RESTORED       "restored"
 #define PROTECTED \
@@ -289,6 +291,29 @@ int data_copy_make(const char *dir)
 
 	data_place_remove((char *const[]){(char *)dir, NULL}); /* free disk space for the new copy */
 	return err ?: data_copy_open(dir);
+}
+
+int data_copy_make_spare(const char *dir)
+{
+	_place_ p;
+	int err = place_open(&p, dir, false), fd;
+
+	if (err < 0)
+		return err;
+	fd = mkdirat(p.own, SPARE, 0700) ?: openat(p.own, SPARE, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+int data_copy_open_old(const char *dir)
+{
+	_place_ p;
+	int fd;
+
+	place_open(&p, dir, false);
+	if (p.above < 0)
+		return p.above;
+	fd = openat(p.above, p.moved, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
 }
 
 static int mark_restored(const struct place *p)

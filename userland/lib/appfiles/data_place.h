@@ -43,6 +43,10 @@ uint64_t data_place_identity(const char *dir);
  */
 int data_copy_make(const char *dir); /* creates an empty copy */
 int data_copy_open(const char *dir);
+/* Creates an empty directory beside the staging copy, which is removed with the staging directory. */
+int data_copy_make_spare(const char *dir);
+/* Opens DIR.moved, which must only be read. Returns an fd or -errno. */
+int data_copy_open_old(const char *dir);
 
 /* Call before the swap if the copies are from a checkpoint. The commit then keeps DIR.moved as DIR.before. */
 int data_place_mark_restored(char *const *dirs);

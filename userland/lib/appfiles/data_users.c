@@ -157,17 +157,6 @@ struct marks {
 	unsigned int mask;   /* the events of all marks on that device */
 };
 
-static unsigned int device_of_mount(pid_t pid, uint64_t id)
-{
-	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
-	struct procfs_mount mount;
-
-	while (procfs_next_mount(&mounts, &mount))
-		if ((uint64_t)mount.id == id)
-			return mount.device;
-	return 0;
-}
-
 static unsigned int hex_field(const char *line, const char *key)
 {
 	const char *at = strstr(line, key);
@@ -188,7 +177,7 @@ static bool add_group(void *marks, pid_t pid, int fd)
 	while (procfs_next_line(&info)) {
 		unsigned int mount = hex_field(info.line, "fanotify mnt_id:");
 
-		if ((mount ? device_of_mount(pid, mount) : hex_field(info.line, " sdev:")) == m->device)
+		if ((mount ? procfs_mount_device(pid, mount) : hex_field(info.line, " sdev:")) == m->device)
 			m->mask |= hex_field(info.line, " mask:");
 	}
 	return false;
@@ -206,7 +195,7 @@ enum data_watch data_watch_find(const pid_t *pids, const char *dir)
 
 	if (statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &sx) < 0)
 		return DATA_UNWATCHED;
-	m.device = device_of_mount(0, sx.stx_mnt_id);
+	m.device = procfs_mount_device(0, sx.stx_mnt_id);
 	if (!pids)
 		any_number("/proc", add_process, &m, 0);
 	for (; pids && *pids; pids++)

@@ -108,6 +108,17 @@ bool procfs_next_mount(struct procfs *p, struct procfs_mount *mount)
 	return false;
 }
 
+unsigned int procfs_mount_device(pid_t pid, uint64_t id)
+{
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
+
+	while (procfs_next_mount(&mounts, &mount))
+		if ((uint64_t)mount.id == id)
+			return mount.device;
+	return 0;
+}
+
 bool procfs_parse_stat(const char *text, struct procfs_stat *out)
 {
 	/* Field numbers as in proc_pid_stat(5). */

@@ -57,6 +57,8 @@ struct procfs_mount {
 
 bool procfs_parse_mount(char *line, struct procfs_mount *mount);
 bool procfs_next_mount(struct procfs *p, struct procfs_mount *mount);
+/* Returns the `device` of the mount `id`, or 0. */
+unsigned int procfs_mount_device(pid_t pid, uint64_t id);
 
 /* The fields of stat that netssi uses. Times are in clock ticks. */
 struct procfs_stat {

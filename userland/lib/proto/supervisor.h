@@ -47,6 +47,7 @@
  *              target node starts its own
  *   awaits     it can be the target of an "able" dump, and reports when it is ready for the images
  *   conns      "conns" in ready, dump and recv: ssi_core migrates TCP connections instead of CRIU
+ *   data_stream  the requests data-send, data-round and data-recv, and "data_stream" in ready and dump
  *   early      `dump` accepts the image stream
  *   fastpath   it can restore the images of the fast path (ckpt/fastpath/fastpath.h). `check` sets
  *              this field if that path pays, and ready and dump take it to allow the path.
@@ -60,6 +61,7 @@
  *   share      the `share` request, and the related fields of round, thaw and seal
  *   still      the `still` request
  *   streams    it reports the application's state changes to ssi-streams (lib/proto/streams.h)
+ *   throttle   the `throttle` request
  *   unix_peers it restores the peer credentials of UNIX sockets
  *
  * Messages
@@ -170,6 +172,18 @@
  *     that changed meanwhile in "left", and the memory that is left to CRIU in "untracked". After
  *     `ready`, the tracker continues without requests.
  *
+ * data-send  verify? + fd  (running)
+ *     Starts to track the data directories for the stream (ckpt/datastream/stream.h). `round` then omits
+ *     them, and so does a dump with "data_stream", whose `send` waits for the end of this stream.
+ *
+ * data-round  follow?  (after `data-send`; may overlap other requests)
+ *     Sends the changes. With `follow`, the supervisor keeps sending them until the freeze.
+ *     Reply: {"bytes","left","compared","walked"}; see struct data_stats.
+ *
+ * throttle  percent  (running)
+ *     Limits the application to this share of the CPU time that it used before. The limit ends with the
+ *     migration, or when this connection closes.
+ *
  * ready  dir, criu, rounds?  (running)
  *     Optional. Starts CRIU in advance, so that a dump to `dir` can freeze the application at once.
  *     The preparation lasts until `dump` or `thaw`, or for 30 s. Options:
@@ -212,6 +226,9 @@
  *     is the number of pre-copy iterations already received. `more` marks this transfer as another
  *     iteration instead of the final images. `pipes` comes from `ready`; if it is given, the event
  *     "restorer" reports when CRIU is waiting for the images. Reply: {"bytes"}.
+ *
+ * data-recv  + fd  (waiting, or moved for a migration back)
+ *     Starts to receive the stream of the data directories into their staging copies.
  *
  * restore  dir, criu, connect?, data_recorded?
  *     Restores the processes and leaves them stopped. `connect` also restores the connections of a
@@ -276,7 +293,8 @@
  *   exited      {"status"} or {"signal","oom"?}: the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
- *   progress    {"what","bytes","of"}: progress of a transfer.
+ *   progress    {"what","bytes","of"}: progress of a transfer. That of "data" also has "changed", and
+ *               at its end the totals of the freeze.
  *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
  *               state moved when they have no stream.
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.

@@ -20,7 +20,7 @@
 #define OVERDUE_MS     (IDLE_TICK_MS + 30) /* an idle follower waits this long for a heartbeat */
 #define GATHER_MS      10		   /* an idle leader waits this long for the other renewals */
 
-enum pace {
+enum loop_pace {
 	PACE_TIMER,	/* the timer causes the ticks */
 	PACE_HEARTBEAT, /* a heartbeat has made the next tick due */
 	PACE_FOLLOWING, /* the timer expires only if the next heartbeat is overdue */
@@ -35,7 +35,7 @@ struct member_loop {
 	uint64_t ticked_ms;
 	uint64_t index, index_ms; /* the last log index, and when it was first seen */
 	bool idle;
-	enum pace pace;
+	enum loop_pace pace;
 	enum gather gather;
 	bool drop[NODES_MAX + 1], drops; /* nodes whose connections are to be closed */
 	int open;			 /* number of handles still being closed */
@@ -111,7 +111,7 @@ static bool is_idle(struct member *m)
 static unsigned int next_tick_ms(struct member *m)
 {
 	struct member_loop *l = m->loop;
-	enum pace was = l->pace;
+	enum loop_pace was = l->pace;
 
 	l->idle = is_idle(m);
 	l->pace = l->idle && was == PACE_HEARTBEAT ? PACE_FOLLOWING : PACE_TIMER;

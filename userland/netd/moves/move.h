@@ -15,6 +15,8 @@
 #define MOVE_IMAGE_DIR	NETD_RUN_DIR "/images"
 #define MOVE_IMAGE_ROOM "75%" /* of RAM */
 
+#define MOVE_BANDWIDTH_MIN 100000 /* bytes per second; a slower stream would look stalled */
+
 #define MOVE_CHECK_MS	60000  /* the supervisor inspects every open file */
 #define MOVE_PEER_MS	15000  /* small requests to the other node */
 #define MOVE_AWAIT_MS	20000  /* for the target to prepare; the source keeps its CRIU ready for 30 s */
@@ -88,6 +90,7 @@ struct move_order {
 	uint32_t dst;
 	enum move_how how;
 	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
+	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
 	unsigned int retries;  /* earlier attempts that met a momentary obstacle; see move_retry.c */
 	uint64_t until_ns;     /* uv_hrtime() at which retrying ends; valid after the first attempt */
 };

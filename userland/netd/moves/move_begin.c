@@ -12,7 +12,6 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/check/move_check.h"
-#include "move_converge.h"
 #include "move_groups.h"
 #include "move_split.h"
 #include "move_memory.h"
@@ -212,6 +211,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 		s->streams = json_object_get(s->checked, "parted");
 	else
 		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
+	move_data_stream_choose(s, answer);
 	move_program_answered(s->program, json_object_get(answer, "program"));
 	lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
 	if (lost)
@@ -348,14 +348,14 @@ static bool rounds(void *arg)
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (s->memory_stream)
-		return move_steps_rounds(s, 0, data);
+		return move_steps_rounds(s, 0, data && !s->data.used);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
 		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if (!s->tracks && !data)
 		return false;
-	return move_steps_rounds(s, s->tracks ? s->memory : 0, data);
+	return move_steps_rounds(s, s->tracks ? s->memory : 0, data && !s->data.used);
 }
 
 static bool rounds_done(void *arg, json_t *answer)
@@ -591,6 +591,8 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 	}
 	s->how = order->how;
 	s->max_pause_ms = order->max_pause_ms;
+	s->bandwidth = order->bandwidth;
+	s->bulk.pace = pace_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;
 	s->call = call;

@@ -138,7 +138,7 @@ static void try_path(struct opening *o)
 	char address[SMC_ADDRESS_MAX];
 
 	peer_stream_open_at(o->netd->peers, o->node, path_address(o->bulk->path, o->bulk->address, address),
-			    o->name, o->hello, on_opened, o);
+			    o->name, o->hello, o->bulk->pace, on_opened, o);
 }
 
 void move_bulk_open(struct netd *n, struct move_bulk *b, uint32_t node, const char *name, json_t *hello,

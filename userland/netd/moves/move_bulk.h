@@ -10,6 +10,7 @@
 #define SSI_MOVE_BULK_H
 
 #include "userland/netd/apps/steps.h"
+#include "userland/netd/peers/pace.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/peers/transport.h"
 
@@ -18,6 +19,7 @@ enum bulk_path { BULK_CLUSTER, BULK_TCP, BULK_SMC }; /* in reverse order of pref
 struct move_bulk {
 	enum bulk_path path;
 	char address[TRANSPORT_ADDRESS_MAX]; /* the target's bulk address */
+	struct pace *pace;		     /* counts and limits all streams */
 	const char *transport;		     /* used by the last stream; NULL before the first */
 	char why[256];			     /* why the configured path was not used, or "" */
 };

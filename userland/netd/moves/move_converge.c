@@ -5,16 +5,25 @@
  */
 #include "move_converge.h"
 
+#include <stdbool.h>
+
 #define PRECOPY_MIN_BYTES (2ULL << 20) /* minimum memory size for pre-copy */
-#define SMALL		  (4ULL << 20)
+#define SHORT_MS	  100	       /* a last iteration of this length is not worth a throttle */
 
 enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
-	if (n ? sent[n - 1] <= SMALL : memory < PRECOPY_MIN_BYTES)
+	if (n ? sent[n - 1] <= CONVERGED_MAX : memory < PRECOPY_MIN_BYTES)
 		return ENOUGH_SMALL;
 	if (n > 1 && sent[n - 1] > sent[n - 2] / 4 * 3)
 		return ENOUGH_STEADY;
 	return n < ROUNDS_MAX ? ENOUGH_NOT : ENOUGH_LIMIT;
+}
+
+unsigned int move_converge_throttle(unsigned int percent, unsigned int n, uint64_t ms, uint32_t max_pause_ms)
+{
+	const bool fits = ms <= SHORT_MS && (!max_pause_ms || ms <= max_pause_ms / 2);
+
+	return fits || n >= ROUNDS_THROTTLED_MAX ? 0 : (percent ?: 100) / 2;
 }
 
 uint64_t move_converge_left(const uint64_t *sent, unsigned int n)

@@ -5,7 +5,9 @@
 
 #include <stdint.h>
 
-#define ROUNDS_MAX 8
+#define ROUNDS_MAX	     8
+#define ROUNDS_THROTTLED_MAX 16		  /* beyond ROUNDS_MAX, each iteration needs a stronger throttle */
+#define CONVERGED_MAX	     (4ULL << 20) /* bytes */
 
 enum enough {
 	ENOUGH_NOT,    /* run another iteration */
@@ -16,9 +18,15 @@ enum enough {
 
 /*
  * `memory` is the application's size in bytes before the first iteration. `sent` holds the bytes sent by
- * each of the `n` iterations so far (at most ROUNDS_MAX).
+ * each of the `n` iterations so far (at most ROUNDS_THROTTLED_MAX).
  */
 enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n);
+/*
+ * Call after ENOUGH_STEADY or ENOUGH_LIMIT. Returns the percentage of its usual CPU time that the application
+ * gets in another iteration, or 0 to end pre-copy. `percent` is the current throttle or 0, `ms` the duration of
+ * iteration `n`, and `max_pause_ms` the user's limit or 0.
+ */
+unsigned int move_converge_throttle(unsigned int percent, unsigned int n, uint64_t ms, uint32_t max_pause_ms);
 /* Returns the expected size of the next iteration. */
 uint64_t move_converge_left(const uint64_t *sent, unsigned int n);
 const char *move_converge_name(enum enough e);

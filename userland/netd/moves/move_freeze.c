@@ -26,6 +26,7 @@ static bool freeze_early(void *arg)
 {
 	struct move_source *s = arg;
 
+	pace_lift(s->bulk.pace); /* --bandwidth limits only pre-copy */
 	if (s->how != MOVE_STILL)
 		return false;
 	s->t_freeze = uv_hrtime();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * The `moves` command. A migration has no record until its checks have passed, and a dry run never has one.
- * Only the source knows about those, so the command also asks every node.
+ * Only the source knows about those, and about the progress of pre-copy, so the command also asks every node.
  */
 #include "move_list.h"
 
@@ -50,12 +50,14 @@ static json_t *check_entry(const struct move_source *s)
 static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	json_t *checks = json_array();
+	json_t *checks = json_array(), *progress = json_object();
 
-	for (const struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
+	for (struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
 		if (s->state == SOURCE_CHECKS)
 			json_array_append_new(checks, check_entry(s));
-	peer_call_answer(call, json_pack("{so}", "checks", checks));
+		else if (s->state == SOURCE_MOVES && s->bulk.pace)
+			json_object_set_new(progress, s->app, move_progress_show(s));
+	peer_call_answer(call, json_pack("{so so}", "checks", checks, "progress", progress));
 }
 
 /* ---- on the node that received the command ---- */
@@ -65,17 +67,22 @@ struct listing {
 	struct ctl_request *request;
 };
 
-static void add_records(struct netd *n, json_t *list)
+static void add_records(struct netd *n, json_t *list, json_t *answers)
 {
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
+	json_t *entry, *progress;
 	struct move_value m;
 
 	kddm_for_each(n->sets.moves, obj)
 	{
 		objects_name(obj, app);
 		object_read(obj, &m, sizeof(m));
-		json_array_append_new(list, move_list_entry(n, app, &m));
+		entry = move_list_entry(n, app, &m);
+		progress =
+			json_object_get(json_object_get(answers, member_name(n->member, m.src)), "progress");
+		json_object_update_missing(entry, json_object_get(progress, app));
+		json_array_append_new(list, entry);
 	}
 }
 
@@ -101,7 +108,7 @@ static void on_answers(void *arg, json_t *answers)
 	const char *node;
 
 	if (l->netd->moves) { /* NULL during shutdown */
-		add_records(l->netd, list);
+		add_records(l->netd, list, answers);
 		json_object_foreach(answers, node, answer)
 			add_checks(l->netd, list, json_object_get(answer, "checks"));
 	}

@@ -115,6 +115,10 @@ static json_t *source_summary(struct move_source *s)
 	if (s->notices)
 		json_object_set_new(o, "notice_ms", json_integer(s->notice_ms));
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
+	if (s->progress.throttle)
+		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
+	move_data_stream_show(s, o);
+	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
 	json_object_set_new(o, "notes", move_check_notes(s->checked));

@@ -71,7 +71,7 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 struct prepare_check {
 	struct netd *netd;
 	struct peer_call *call;
-	bool groups, streams, unix_peers, memory_stream;
+	bool groups, streams, unix_peers, memory_stream, data_stream;
 };
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
@@ -82,12 +82,12 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb}", "refusals", refusals,
+			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb}", "refusals", refusals,
 				   "notes", notes, "conns", move_conns_reads(check->netd), "groups",
 				   check->groups, "streams", check->streams, "program", program, "online",
 				   online, "speed", move_estimate_speed(check->netd), "images", true,
 				   "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true,
-				   "memory_stream", check->memory_stream));
+				   "memory_stream", check->memory_stream, "data_stream", check->data_stream));
 	free(check);
 }
 
@@ -108,7 +108,8 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 					move_groups_joins(n, app),
 					!home || supervisor_status(home)->streams,
 					!home || field_true(supervisor_hello(home), "unix_peers"),
-					!home || field_true(supervisor_hello(home), "memory_stream")};
+					!home || field_true(supervisor_hello(home), "memory_stream"),
+					!home || field_true(supervisor_hello(home), "data_stream")};
 	move_check(n,
 		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
 					.files = json_object_get(request, "files"),

@@ -104,6 +104,7 @@ bool move_source_again(struct move_source *s)
 	struct move_order order = {.dst = s->dst,
 				   .how = s->how,
 				   .max_pause_ms = s->max_pause_ms,
+				   .bandwidth = s->bandwidth,
 				   .retries = s->retries,
 				   .until_ns = s->until_ns};
 

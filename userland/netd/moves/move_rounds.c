@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Runs the pre-copy iterations one after another. Each opens a stream, over which the local supervisor
- * sends while the target's supervisor receives, and waits for both to reply. The caller decides how to
- * handle a failure.
+ * Runs the pre-copy iterations one after another, and throttles the application if they do not shrink. The parts
+ * of an iteration run in parallel. The images have a new stream each time, over which the local supervisor sends
+ * while the target's supervisor receives. The caller decides how to handle a failure.
  */
 #include "move_rounds.h"
 
@@ -10,36 +10,38 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "move.h"
 #include "move_converge.h"
+#include "move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/freeze_watch.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/moves/check/move_check.h"
+
+#define NS_PER_MS 1000000
 
 struct move_rounds {
-	struct netd *netd;
-	char app[APP_NAME_MAX];
-	uint64_t id, memory;
-	uint32_t dst;
-	struct move_bulk *bulk;
-	uint64_t sent[ROUNDS_MAX];
+	struct move_source *source;
+	uint64_t memory;
+	bool archives;
+	uint64_t sent[ROUNDS_THROTTLED_MAX];
+	uint64_t memory_sent, data_sent; /* the shares of the two streams in the last iteration */
+	uint64_t memory_left;		 /* what the freeze would send of the memory after it */
+	uint64_t began, ms;		 /* of the last iteration: uv_hrtime(), and its duration */
+	uint64_t previous_ms;		 /* the time in which the application made the changes that it sent */
 	unsigned int n, pending;
-	bool memory_stream;   /* each iteration includes a round of the tracker */
-	uint64_t memory_left; /* what the freeze would send of the memory after that round */
-	uint64_t memory_sent;
-	bool data;		    /* the application has --data directories, whose size is unknown */
+	unsigned int asked;	    /* the throttle that was last requested */
+	bool unthrottled;	    /* the application cannot be throttled */
 	bool momentary;		    /* see struct move_sent */
-	char here[200], there[200]; /* error messages from the source and the target */
+	char here[400], there[200]; /* error messages from the source and the target */
 	move_rounds_done_fn *done;
-	void *arg;
 };
 
 static void rounds_next(struct move_rounds *r);
 
 static bool has_images(const struct move_rounds *r)
 {
-	return r->memory || r->data;
+	return r->memory || r->archives;
 }
 
 /* The tracker measures its part. For the images, the last iteration predicts the next. */
@@ -47,7 +49,14 @@ static uint64_t expected_rest(const struct move_rounds *r)
 {
 	const uint64_t left = move_converge_left(r->sent, r->n);
 
-	return (left ? left - r->memory_sent : 0) + r->memory_left;
+	return (left ? left - r->memory_sent - r->data_sent : 0) + r->memory_left;
+}
+
+static uint64_t measured_rate(const struct move_rounds *r)
+{
+	return r->n && r->sent[r->n - 1] > CONVERGED_MAX && !r->source->bandwidth
+		       ? r->sent[r->n - 1] * 1000 / r->ms
+		       : 0;
 }
 
 static void rounds_end(struct move_rounds *r, enum enough end)
@@ -55,6 +64,7 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 	struct move_sent sent = {.rounds = r->n,
 				 .image_rounds = has_images(r) ? r->n : 0,
 				 .left = expected_rest(r),
+				 .rate = measured_rate(r),
 				 .end = move_converge_name(end),
 				 .momentary = r->momentary};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
@@ -63,13 +73,36 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 		sent.bytes += r->sent[i];
 	if (*r->here || *r->there)
 		snprintf(error, sizeof(error), "%s%s%s%s%s", r->here, *r->here && *r->there ? "; " : "",
-			 *r->there ? member_name(r->netd->member, r->dst) : "", *r->there ? ": " : "",
-			 r->there);
-	r->done(r->arg, &sent, *error ? error : NULL);
+			 *r->there ? move_source_target(r->source) : "", *r->there ? ": " : "", r->there);
+	r->done(r->source, &sent, *error ? error : NULL);
 	free(r);
 }
 
+/* Steals `request`. */
+static void ask(struct move_rounds *r, json_t *request, int fd, supervisor_done_fn *done)
+{
+	struct supervisor *k = move_source_supervisor(r->source);
+
+	if (k) {
+		supervisor_call(k, request, fd, MOVE_ROUND_MS, done, r);
+		return;
+	}
+	json_decref(request);
+	done(r, -ENOTCONN, NULL, NULL);
+}
+
 /* ---- publishing progress in the migration record ---- */
+
+/* Returns NULL if the migration was aborted. */
+static const struct kddm_object *record_of(const struct move_rounds *r, struct move_value *m)
+{
+	const struct move_source *s = r->source;
+	const struct kddm_object *obj;
+
+	return objects_move(&s->netd->sets, s->app, m, &obj) && m->id == s->id && m->step == MOVE_PREPARED
+		       ? obj
+		       : NULL;
+}
 
 /* The result does not matter: rounds_next() and the caller act on the current record. */
 static void on_progress_published(void *arg, const struct kddm_result *result)
@@ -79,16 +112,17 @@ static void on_progress_published(void *arg, const struct kddm_result *result)
 
 static void publish_progress(struct move_rounds *r)
 {
-	struct netd *n = r->netd;
-	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
-	const struct kddm_object *obj;
+	const struct move_source *s = r->source;
+	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, true);
 	uint64_t mib = (r->sent[r->n - 1] + (1 << 20) - 1) >> 20;
 	struct move_value m;
+	const struct kddm_object *obj = record_of(r, &m);
 
-	if (b && objects_move(&n->sets, r->app, &m, &obj) && m.id == r->id && m.step == MOVE_PREPARED) {
+	if (b && obj) {
 		m.round = (uint8_t)r->n;
 		m.round_mib = mib < UINT16_MAX ? (uint16_t)mib : UINT16_MAX;
-		if (kddm_put(b, n->sets.moves, r->app, strlen(r->app), &m, sizeof(m), obj->version) == 0) {
+		if (kddm_put(b, s->netd->sets.moves, s->app, strlen(s->app), &m, sizeof(m), obj->version) ==
+		    0) {
 			kddm_submit(b, on_progress_published, r);
 			return;
 		}
@@ -102,12 +136,19 @@ static void publish_progress(struct move_rounds *r)
 
 static void rounds_answered(struct move_rounds *r)
 {
+	struct move_progress *progress = &r->source->progress;
+
 	if (--r->pending)
 		return;
 	if (*r->here || *r->there) {
 		rounds_end(r, ENOUGH_NOT);
 		return;
 	}
+	r->previous_ms = r->ms;
+	r->ms = (uv_hrtime() - r->began) / NS_PER_MS ?: 1;
+	progress->left[PART_IMAGES] = 0;
+	if (r->n)
+		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
 	r->n++;
 	publish_progress(r);
 }
@@ -129,19 +170,16 @@ static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 
 	r->memory_sent = (uint64_t)field_int(ok, "bytes");
 	r->memory_left = (uint64_t)(field_int(ok, "left") + field_int(ok, "untracked"));
+	r->source->progress.left[PART_MEMORY] = (uint64_t)field_int(ok, "left");
 	rounds_sent(r, status, ok, error);
 }
 
-static void memory_round(struct move_rounds *r)
+static void data_sent(void *arg, int status, json_t *ok, json_t *error)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
+	struct move_rounds *r = arg;
 
-	r->pending++;
-	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "memory-round"), -1, MOVE_ROUND_MS, memory_sent,
-				r);
-	else
-		memory_sent(r, -ENOTCONN, NULL, NULL);
+	r->data_sent = (uint64_t)field_int(ok, "bytes");
+	rounds_sent(r, status, ok, error);
 }
 
 static void rounds_received(void *arg, int status, json_t *answer)
@@ -153,76 +191,114 @@ static void rounds_received(void *arg, int status, json_t *answer)
 	rounds_answered(r);
 }
 
+static json_t *round_hello(const struct move_rounds *r)
+{
+	return json_pack("{ss sI si}", "app", r->source->app, "id", (json_int_t)r->source->id, "round",
+			 (int)r->n + 1);
+}
+
 static void rounds_stream(void *arg, int status, int fd)
 {
 	struct move_rounds *r = arg;
-	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
+	struct move_source *s = r->source;
 	json_t *request;
 	_close_ int stream = fd;
 
-	if (status < 0 || !k) {
+	if (status < 0 || !move_source_supervisor(s)) {
 		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
 			 answer_why(status < 0 ? status : -ENOTCONN, NULL));
 		rounds_answered(r);
 		return;
 	}
 	r->pending++;
-	request = json_pack("{ss sI si}", "app", r->app, "id", (json_int_t)r->id, "round", (int)r->n + 1);
-	peer_call(r->netd->peers, r->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
+	request = round_hello(r);
+	peer_call(s->netd->peers, s->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
 	json_decref(request);
-	request = move_image_request("round", r->app);
-	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
+	request = move_image_request("round", s->app);
+	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
 	json_object_set_new(request, "rounds", json_integer(r->n));
 	json_object_set_new(request, "memory", json_boolean(r->memory));
-	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(r->netd)));
-	supervisor_call(k, request, stream, MOVE_ROUND_MS, rounds_sent, r);
+	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(s->netd)));
+	ask(r, request, stream, rounds_sent);
+}
+
+static void rounds_begin(struct move_rounds *r)
+{
+	struct move_source *s = r->source;
+	json_t *hello = round_hello(r);
+
+	r->began = uv_hrtime();
+	r->pending = 1U + s->memory_stream + s->data.used + has_images(r);
+	if (s->memory_stream)
+		ask(r, json_pack("{ss}", "op", "memory-round"), -1, memory_sent);
+	if (s->data.used)
+		ask(r, json_pack("{ss}", "op", "data-round"), -1, data_sent);
+	if (has_images(r))
+		move_bulk_open(s->netd, &s->bulk, s->dst, "move-image", hello, rounds_stream, r);
+	json_decref(hello);
+	rounds_answered(r);
+}
+
+/* ---- throttling ---- */
+
+static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_rounds *r = arg;
+	struct move_source *s = r->source;
+	char reason[300];
+	struct move_value m;
+
+	r->unthrottled = status < 0 || error;
+	if (r->unthrottled || !record_of(r, &m)) {
+		snprintf(reason, sizeof(reason),
+			 "pre-copy did not converge, and the application could not be throttled: %.200s",
+			 answer_why(status, error));
+		move_refuse(json_object_get(s->checked, "notes"), "",
+			    field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
+		rounds_next(r);
+		return;
+	}
+	s->progress.throttle = r->asked;
+	log_notice("%s: pre-copy does not converge; throttling the application to %u %% of its CPU time",
+		   s->app, r->asked);
+	rounds_begin(r);
+}
+
+/* Returns true if another iteration follows under a stronger throttle. */
+static bool throttle(struct move_rounds *r)
+{
+	struct move_source *s = r->source;
+
+	if (r->unthrottled || !field_true(supervisor_hello(move_source_supervisor(s)), "throttle"))
+		return false;
+	r->asked = move_converge_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
+	if (!r->asked)
+		return false;
+	ask(r, json_pack("{ss si}", "op", "throttle", "percent", (int)r->asked), -1, on_throttled);
+	return true;
 }
 
 static void rounds_next(struct move_rounds *r)
 {
-	enum enough e = move_converge(r->data || r->memory_stream ? UINT64_MAX : r->memory, r->sent, r->n);
+	const struct move_source *s = r->source;
+	const enum enough e = move_converge(
+		r->archives || s->memory_stream || s->data.used ? UINT64_MAX : r->memory, r->sent, r->n);
 	struct move_value m;
-	json_t *hello;
 
-	if (!objects_move(&r->netd->sets, r->app, &m, NULL) || m.id != r->id || m.step != MOVE_PREPARED) {
+	if (!record_of(r, &m)) {
 		snprintf(r->here, sizeof(r->here), "the migration was aborted");
-		e = ENOUGH_LIMIT;
-	}
-	if (e != ENOUGH_NOT) {
+		rounds_end(r, ENOUGH_LIMIT);
+	} else if (e == ENOUGH_NOT) {
+		rounds_begin(r);
+	} else if (e == ENOUGH_SMALL || !throttle(r)) {
 		rounds_end(r, e);
-		return;
 	}
-	r->pending = 1;
-	if (r->memory_stream)
-		memory_round(r);
-	if (!has_images(r)) {
-		rounds_answered(r);
-		return;
-	}
-	hello = json_pack("{ss sI si}", "app", r->app, "id", (json_int_t)r->id, "round", (int)r->n + 1);
-	move_bulk_open(r->netd, r->bulk, r->dst, "move-image", hello, rounds_stream, r);
-	json_decref(hello);
 }
 
-void move_rounds_run(struct netd *n, const char *app, uint64_t id, uint32_t dst, struct move_bulk *bulk,
-		     uint64_t memory, bool memory_stream, bool data, move_rounds_done_fn *done, void *arg)
+void move_rounds_run(struct move_source *s, uint64_t memory, bool archives, move_rounds_done_fn *done)
 {
-	struct move_rounds *r = calloc(1, sizeof(*r));
-	struct move_sent none = {.end = ""};
+	struct move_rounds *r = must(malloc(sizeof(*r)));
 
-	if (!r) {
-		done(arg, &none, "out of memory");
-		return;
-	}
-	r->netd = n;
-	r->id = id;
-	r->dst = dst;
-	r->bulk = bulk;
-	r->memory = memory;
-	r->memory_stream = memory_stream;
-	r->data = data;
-	r->done = done;
-	r->arg = arg;
-	snprintf(r->app, sizeof(r->app), "%s", app);
+	*r = (struct move_rounds){.source = s, .memory = memory, .archives = archives, .done = done};
 	rounds_next(r);
 }

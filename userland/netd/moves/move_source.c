@@ -58,6 +58,7 @@ void move_source_unref(struct move_source *s)
 	*p = s->next;
 	strcpy(app, s->app);
 	close_fd(&s->stream);
+	pace_unref(s->bulk.pace);
 	json_decref(s->checked);
 	move_localhost_free(&s->localhost);
 	move_program_free(s->program);
@@ -83,6 +84,7 @@ bool move_source_over(const struct move_source *s)
 void move_source_end(struct move_source *s, json_t *answer)
 {
 	freeze_watch_end(&s->pause);
+	pace_lift(s->bulk.pace);
 	if (s->call && s->how != MOVE_DRY_RUN)
 		losses_end(s->app, answer);
 	if (s->call)
@@ -115,7 +117,9 @@ bool move_source_has_name(struct move_source *s)
 
 uint64_t move_source_reads(struct move_source *s)
 {
-	return supervisor_status(move_source_supervisor(s))->data ? s->sent.bytes * DISK_SLOWER : 0;
+	return supervisor_status(move_source_supervisor(s))->data && !s->data.used
+		       ? s->sent.bytes * DISK_SLOWER
+		       : 0;
 }
 
 json_t *move_source_images(struct move_source *s, const char *op)
@@ -124,6 +128,7 @@ json_t *move_source_images(struct move_source *s, const char *op)
 
 	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
+	json_object_set_new(request, "data_stream", json_boolean(s->data.used));
 	json_object_set_new(request, "queues", json_boolean(s->queues));
 	json_object_set_new(request, "able", json_true());
 	json_object_set_new(request, "alone", json_boolean(s->alone));

@@ -10,10 +10,13 @@
 #include "move.h"
 #include "move_bulk.h"
 #include "move_conns.h"
+#include "move_converge.h"
+#include "move_data_stream.h"
 #include "move_decide.h"
 #include "move_localhost.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "userland/netd/moves/program/move_program.h"
+#include "move_progress.h"
 #include "move_rounds.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
@@ -38,6 +41,7 @@ struct move_source {
 	uint32_t dst;
 	enum move_how how;
 	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
+	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
 	struct move_estimate estimate;
 	enum source_state state;
 	enum move_copy copy;
@@ -59,6 +63,8 @@ struct move_source {
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
 	struct move_bulk bulk;
+	struct move_data_stream data;
+	struct move_progress progress;
 	struct move_conns conns;
 	bool alone;	 /* ssi-init is not migrated; the target starts its own */
 	bool queues;	 /* connections waiting for accept() are migrated */
@@ -102,8 +108,8 @@ struct supervisor *move_source_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
 const char *move_source_target(const struct move_source *s);
 /*
- * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. The dump rereads
- * large files in --data directories without reporting progress.
+ * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. A dump that
+ * archives the --data directories rereads their large files without reporting progress.
  */
 uint64_t move_source_reads(struct move_source *s);
 
@@ -137,7 +143,7 @@ void move_steps_run(struct move_source *s);
 /* Open a stream to the target and store it in s->stream. */
 bool move_steps_stream(struct move_source *s, const char *name, json_t *hello);
 /* Run pre-copy with move_rounds_run() and store the result in s->sent. */
-bool move_steps_rounds(struct move_source *s, uint64_t memory, bool data);
+bool move_steps_rounds(struct move_source *s, uint64_t memory, bool archives);
 
 /* ---- move_outcome.c */
 

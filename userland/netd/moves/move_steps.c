@@ -38,7 +38,10 @@ static const struct step *const steps[] = {
 	&source_fastpath,      /* with many connections: both nodes agree to the fast path */
 	&source_memory_stream, /* with large mappings: start CRIU on the target (move_memory.h) */
 	&source_memory_track,  /* start the tracker */
-	&source_rounds,	       /* pre-copy most of the memory (move_rounds.c) */
+	&source_data_stream,   /* open the stream of the data directories (move_data_stream.h) */
+	&source_data_send,     /* start to track their changes */
+	&source_rounds,	       /* pre-copy most of the memory and data (move_rounds.c) */
+	&source_data_follow,   /* keep sending the changes of the data until the freeze */
 	&source_limit,	       /* enforce --max-pause with what is known now */
 	&source_notice,	       /* notify the processes so that they can prepare */
 	&source_ready,	       /* start CRIU on the source */
@@ -120,9 +123,8 @@ static void rounds_done(void *arg, const struct move_sent *sent, const char *err
 	json_decref(why);
 }
 
-bool move_steps_rounds(struct move_source *s, uint64_t memory, bool data)
+bool move_steps_rounds(struct move_source *s, uint64_t memory, bool archives)
 {
-	move_rounds_run(s->netd, s->app, s->id, s->dst, &s->bulk, memory, s->memory_stream, data, rounds_done,
-			s);
+	move_rounds_run(s, memory, archives, rounds_done);
 	return true;
 }

@@ -12,6 +12,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/data/data.h"
+#include "move_progress.h"
 #include "userland/netd/apps/freeze_cmd.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/underway.h"
@@ -143,6 +144,7 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
 		freeze_watch_note_progress(app);
+		move_progress_event(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
 		move_target_restorer(n, app);

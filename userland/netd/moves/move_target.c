@@ -178,6 +178,26 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 	move_target_ask(t, recv, stream, MOVE_ROUND_MS, round ? target_round_received : target_received);
 }
 
+static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (target_is_active(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the data directories: %s", answer_why(status, error));
+	move_target_unref(t);
+}
+
+/* Accept the stream of the data directories; see move_data_stream.h. */
+static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && target_is_active(t->state))
+		move_target_ask(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
+				target_data_begun);
+}
+
 static void target_round_received(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
@@ -477,6 +497,8 @@ int move_target_start(struct netd *n)
 	int err;
 
 	err = move_prepare_start(n) ?: move_bulk_start(n);
+	if (!err)
+		err = peer_accept(n->peers, "move-data", peer_data, n);
 	if (!err)
 		err = peer_handle(n->peers, "move-round", peer_round, n);
 	if (!err)

@@ -20,8 +20,10 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/port_ring.h"
 
+#define PROGRESS_MS	1000
 #define REMOVAL_MS	2000
 #define REMOVAL_STEP_MS 10
 
@@ -30,12 +32,12 @@
 struct move_watch {
 	struct move_watch *next;
 	struct netd *netd;
-	struct ctl_request *request;
+	struct ctl_request *request; /* NULL once it is answered */
 	char app[APP_NAME_MAX];
 };
 
 /* Build a progress event for clients that wait for the migration. */
-static json_t *move_progress(const struct move_value *m)
+static json_t *step_event(const struct move_value *m)
 {
 	char round[16];
 
@@ -58,7 +60,7 @@ static void move_changed(void *arg, const struct kddm_object *obj)
 	ctl_publish(n->ctl, "move", move_list_entry(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
-			ctl_event(w->request, move_progress(&m));
+			ctl_event(w->request, step_event(&m));
 	if (m.src == self)
 		move_source_record_changed(n, app, &m);
 	if (m.dst == self)
@@ -245,6 +247,42 @@ bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 	return !*bad && kddm_find(n->sets.apps, app, strlen(app));
 }
 
+/* ---- progress for the client that waits; this cycle frees its struct move_watch ---- */
+
+static void ask_progress(void *arg);
+
+static void on_progress(void *arg, int status, json_t *answer)
+{
+	struct move_watch *w = arg;
+	json_t *event = json_copy(json_object_get(json_object_get(answer, "progress"), w->app));
+
+	if (event && w->request && w->netd->moves) {
+		json_object_update_new(event, json_pack("{ss ss}", "what", "move", "step", "copying"));
+		ctl_event(w->request, json_incref(event));
+	}
+	json_decref(event);
+	if (w->netd->moves)
+		later_call(w->netd->loop, PROGRESS_MS, ask_progress, w);
+}
+
+static void ask_progress(void *arg)
+{
+	struct move_watch *w = arg;
+	struct netd *n = w->netd;
+	json_t *request = json_object();
+	struct move_value m;
+
+	if (!w->request)
+		free(w);
+	else if (n->moves && objects_move(&n->sets, w->app, &m, NULL) && m.step == MOVE_PREPARED)
+		peer_call(n->peers, m.src, "move-checks", request, MOVE_PEER_MS, on_progress, w);
+	else
+		on_progress(w, 0, NULL);
+	json_decref(request);
+}
+
+/* ---- migrate ---- */
+
 static void migrate_done(void *arg, int status, json_t *answer)
 {
 	struct move_watch *w = arg, **p = &w->netd->moves->watches;
@@ -264,7 +302,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 			 w->app, error);
 	else
 		ctl_ok(w->request, json_pack("[O]", answer));
-	free(w);
+	w->request = NULL;
 }
 
 void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
@@ -276,6 +314,7 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
 	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
+	int64_t bandwidth = ctl_arg_int(args, "bandwidth", 0, MOVE_BANDWIDTH_MIN, INT64_MAX, &bad);
 	struct move_watch *w;
 	struct app_value v;
 	json_t *request;
@@ -308,6 +347,12 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 		ctl_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
 		return;
 	}
+	if (bandwidth && !member_has_level(n->member, v.node, LEVEL_0_3)) {
+		ctl_fail(r, CTL_FAILED, "upgrade that node, or omit --bandwidth",
+			 "%s runs release 0.2, which cannot limit the bandwidth",
+			 member_name(n->member, v.node));
+		return;
+	}
 	w = calloc(1, sizeof(*w));
 	if (!w) {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
@@ -318,8 +363,10 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(w->app, sizeof(w->app), "%s", app);
 	w->next = n->moves->watches;
 	n->moves->watches = w;
-	request = json_pack("{ss si sb si}", "app", app, "node", (int)member_find(n->member, node), "dry_run",
-			    dry_run, "max_pause_ms", (int)max_pause_ms);
+	request = json_pack("{ss si sb si sI}", "app", app, "node", (int)member_find(n->member, node),
+			    "dry_run", dry_run, "max_pause_ms", (int)max_pause_ms, "bandwidth",
+			    (json_int_t)bandwidth);
+	later_call(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
 }
@@ -373,7 +420,9 @@ static void move_run(void *arg)
 		move_source_start(r->netd, app,
 				  &(struct move_order){.dst = (uint32_t)node,
 						       .how = dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
-						       .max_pause_ms = (uint32_t)max_pause_ms},
+						       .max_pause_ms = (uint32_t)max_pause_ms,
+						       .bandwidth =
+							       (uint64_t)field_int(r->request, "bandwidth")},
 				  r->call);
 	json_decref(r->request);
 	free(r);

@@ -78,6 +78,7 @@ struct stream { /* outgoing stream being opened */
 	struct secure_conn *conn;
 	peer_stream_fn *done; /* either this or done_at */
 	peer_stream_at_fn *done_at;
+	struct pace *pace;
 	void *arg;
 };
 
@@ -627,6 +628,8 @@ static void on_stream(void *arg, int status, json_t *reply, int fd)
 {
 	struct stream *s = arg;
 
+	if (!status)
+		secure_set_pace(s->conn, s->pace);
 	stream_end(s, status, fd, status ? NULL : secure_transport(s->conn));
 }
 
@@ -667,9 +670,10 @@ void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *
 }
 
 void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
-			 peer_stream_at_fn *done, void *arg)
+			 struct pace *pace, peer_stream_at_fn *done, void *arg)
 {
-	stream_open(p, node, address, name, hello, (struct stream){.done_at = done, .arg = arg});
+	stream_open(p, node, address, name, hello,
+		    (struct stream){.pace = pace, .done_at = done, .arg = arg});
 }
 
 int peer_listen(struct peers *p, const char *address)

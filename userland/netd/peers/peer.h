@@ -13,6 +13,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
+struct pace;
 struct peers;
 struct peer_call;
 
@@ -47,11 +48,12 @@ void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *
 		      void *arg);
 /*
  * The same, at another transport address of `node`, or at its usual one if `address` is NULL. On success, `done` also
- * gets the name of the transport (transport_used()), which is a static string.
+ * gets the name of the transport (transport_used()), which is a static string. `pace` (pace.h) may be NULL, and
+ * must stay valid until `done` is called.
  */
 typedef void peer_stream_at_fn(void *arg, int status, int fd, const char *transport);
 void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
-			 peer_stream_at_fn *done, void *arg);
+			 struct pace *pace, peer_stream_at_fn *done, void *arg);
 /* Also accept connections at one more address while this node is a member. Does nothing if it already does. */
 int peer_listen(struct peers *p, const char *address);
 typedef void peer_accept_fn(void *arg, uint32_t from, json_t *hello, int fd);

@@ -29,6 +29,7 @@
 #define SECURE_PENDING_MAX  128	 /* unauthenticated connections; beyond this, evict from the busiest host */
 #define SECURE_PENDING_HOST 16	 /* the same limit per address; beyond this, evict its oldest */
 
+struct pace;
 struct secure;
 struct secure_listener;
 struct secure_conn;
@@ -94,6 +95,8 @@ struct secure_connect {
 struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c);
 /* Returns transport_used() for an outgoing connection. Valid only in `done`, with status 0. */
 const char *secure_transport(const struct secure_conn *c);
+/* Makes an outgoing bulk connection count and limit what it sends. Valid like secure_transport(). */
+void secure_set_pace(struct secure_conn *c, struct pace *pace);
 void secure_cancel(struct secure_conn *c); /* only before `done`, which is then not called */
 
 /*

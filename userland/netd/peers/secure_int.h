@@ -90,6 +90,7 @@ struct secure_conn {
 	char identity[SECURE_IDENTITY_MAX];
 	char peer[TRANSPORT_ADDRESS_MAX];
 	struct secure_bytes in, out; /* plaintext received and to be sent */
+	struct pace *pace;	     /* of a bulk connection; may be NULL */
 	json_t *hello;
 	secure_done_fn *done;
 	void *done_arg;

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "pace.h"
 #include "secure_int.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
@@ -80,6 +81,8 @@ static int fill_from_local(struct secure_conn *c)
 	c->local_ready = n >= LARGE_READ;
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
+	if (n && c->pace)
+		pace_take(c->pace, (size_t)n);
 	c->local_eof = !n;
 	c->out.len = (size_t)n;
 	return 1;
@@ -204,8 +207,15 @@ static void *pump_main(void *arg)
 	close(c->local_fd);
 	secure_bytes_free(&c->in);
 	secure_bytes_free(&c->out);
+	pace_unref(c->pace);
 	free(c);
 	return NULL;
+}
+
+void secure_set_pace(struct secure_conn *c, struct pace *pace)
+{
+	if (c->go_threaded)
+		c->pace = pace_ref(pace);
 }
 
 /* Start the relay thread, which owns the connection from now on. The event loop has already released it. */

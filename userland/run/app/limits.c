@@ -79,6 +79,42 @@ static void report_failure(enum limit limit, int err)
 		err == -ENOENT ? "its cgroup lacks the controller" : strerror(-err), names->controller);
 }
 
+/* ---- the throttle of a migration ---- */
+
+static bool throttled;
+
+static uint64_t own_cpu_max(void)
+{
+	uint64_t limits[LIMITS];
+
+	limits_get(limits);
+	return limits[LIMIT_CPU_MAX];
+}
+
+int limits_throttle(uint64_t cpu_max)
+{
+	throttled = true;
+	return cgroup_set_cpu_max(run.space.cgroup, cpu_max < own_cpu_max() ? cpu_max : own_cpu_max());
+}
+
+void limits_suspend_throttle(void)
+{
+	char dir[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
+	if (throttled)
+		limit_write(dir, LIMIT_CPU_MAX, LIMIT_NONE);
+}
+
+void limits_unthrottle(void)
+{
+	if (throttled && *run.space.cgroup)
+		cgroup_set_cpu_max(run.space.cgroup, own_cpu_max());
+	throttled = false;
+}
+
+/* ---- writing the limits ---- */
+
 int limits_update(void)
 {
 	static struct {
@@ -96,7 +132,7 @@ int limits_update(void)
 	limits_get(limits);
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
 	for (enum limit i = 0; i < LIMITS; i++) {
-		int err = limits[i] == LIMIT_NONE
+		int err = limits[i] == LIMIT_NONE || (i == LIMIT_CPU_MAX && throttled)
 				  ? 0
 				  : limit_write(dir, i, raise ? raised(i, limits[i]) : limits[i]);
 

@@ -19,4 +19,11 @@ void limits_get(uint64_t limits[LIMITS]);
  */
 int limits_update(void);
 
+/* Lowers LIMIT_CPU_MAX for pre-copy. Returns like limit_write(). */
+int limits_throttle(uint64_t cpu_max);
+/* Lets CRIU run at full speed in the freeze. It is quicker than limits_unthrottle(), which must follow. */
+void limits_suspend_throttle(void);
+/* Returns to the application's own limit. */
+void limits_unthrottle(void);
+
 #endif

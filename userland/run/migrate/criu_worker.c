@@ -173,6 +173,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.parent = field_string(order, "parent"),
 		.data = run.opts.data,
 		.copy_data = field_true(order, "data"),
+		.data_stream = field_true(order, "data_stream"),
 		.rounds = (unsigned int)field_int(order, "rounds"),
 		.init = run.space.first,
 		.root = field_true(order, "without_init") ? MAIN_PID : run.space.first,

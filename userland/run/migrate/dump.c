@@ -25,6 +25,7 @@
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/cgroup_freezer.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
@@ -118,6 +119,8 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	terms.without_init = may_leave_init && run.main_pid &&
 			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
 	migration.terms = terms;
+	if (!terms.data_stream) /* it may be left over from an earlier migration */
+		migrate_data_stop();
 	migrate_set_phase(phase);
 	if ((phase == SOURCE_STARTS_FOR_DUMP || terms.memory_stream) && may_leave_init &&
 	    !terms.without_init) {
@@ -148,6 +151,7 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 	char parent[16];
 
 	json_object_set_new(o, "fastpath", json_boolean(ckpt_dump_uses_fastpath()));
+	json_object_set_new(o, "data_stream", json_boolean(migration.terms.data_stream));
 	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));
 	json_object_set(o, "external", json_object_get(args, "external"));
 	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
@@ -257,6 +261,7 @@ static void freeze(void)
 	app_signals_hold();
 	migrate_note_stopped(pids);
 	relay_freeze(true);
+	limits_suspend_throttle();
 	local_tcp_end();
 	if (!migration.terms.queues && drain_backlog() > 0 && !migration.terms.closed) {
 		worker_stop(&migration.holder);

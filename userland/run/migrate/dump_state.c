@@ -40,6 +40,7 @@ void migrate_collect_state(void)
 {
 	struct ckpt_outside o = migrate_outside();
 
+	migrate_data_frozen();
 	free(frozen_pids);
 	frozen_pids = migrate_pids();
 	ckpt_dump_inspect(&o, frozen_pids);
@@ -179,6 +180,7 @@ void migrate_held(json_t *message)
 	if (migration.phase != SOURCE_ABORTED) {
 		migrate_set_phase(SOURCE_FROZEN);
 		worker_tell(&migration.mover, "go");
+		migrate_data_last();
 	}
 	note_data();
 	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);

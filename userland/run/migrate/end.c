@@ -86,6 +86,7 @@ static void destroy_local_copy(const char *went)
 	ckpt_rt_priority(frozen, false); /* closing thousands of sockets must not monopolise a CPU */
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
+	migrate_data_stop();
 	worker_stop(&migration.mover);
 	space_close(&run.space);
 	worker_stop(&migration.holder);
@@ -101,6 +102,7 @@ static void destroy_local_copy(const char *went)
 		listeners_leave(migration.dir);
 		ckpt_runfiles_leave(migration.dir);
 	}
+	migrate_throttle_end();
 	migrate_drop_images();
 	notice_forget();
 	run.pid = run.main_pid = 0;

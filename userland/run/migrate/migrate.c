@@ -222,6 +222,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 		.without_init = field_true(args, "alone"),
 		.checkpoint = field_true(args, "save"),
 		.closed = field_true(args, "close"),
+		.data_stream = field_true(args, "data_stream"),
 		.queues = field_true(args, "queues"),
 		.awaits = field_true(args, "able"),
 		.streams = field_true(args, "streams"),

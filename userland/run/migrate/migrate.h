@@ -14,6 +14,8 @@ supervisor_op_fn migrate_check, migrate_round, migrate_ready, migrate_dump, migr
 	migrate_place, migrate_share, migrate_seal, migrate_load, migrate_memory_track, migrate_memory_round,
 	migrate_memory_recv;
 
+supervisor_op_fn migrate_data_send, migrate_data_round, migrate_data_recv, migrate_throttle;
+
 /*
  * Called when a connection from netd closes. Resumes the application if it was frozen only on behalf of
  * that connection.

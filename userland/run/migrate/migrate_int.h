@@ -7,6 +7,8 @@
  *   phase.c         phases and their allowed transitions
  *   check.c         migration blockers
  *   transfer.c      image transfer: send, recv
+ *   data_stream.c   the stream of the data directories
+ *   throttle.c      source: slowing the application during pre-copy
  *   end.c           discard and cleanup
  *   round.c         source: pre-copy iterations
  *   memory.c        source: the tracker that streams large mappings
@@ -56,6 +58,7 @@ struct migrate_terms {
 	bool fastpath;		   /* every possible target can restore the images of the fast path */
 	bool memory_stream;	   /* the tracker copies the large mappings */
 	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
+	bool data_stream;	   /* the images omit the data directories */
 	bool closed;		   /* checkpoint without TCP connections */
 	bool queues;		   /* connections in the accept queue can be migrated */
 	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
@@ -239,6 +242,25 @@ void migrate_send_early(int fd);
  * replies with `answer` (borrowed).
  */
 void migrate_unpack(unsigned int upto, json_t *answer);
+
+/* ---- data_stream.c, throttle.c ---- */
+
+/* Returns true if this node has an end of the stream, whether or not that has failed. */
+bool migrate_data_streams(void);
+/* Returns "" if the target's copies are complete, and otherwise the reason why they are not. */
+const char *migrate_data_error(void);
+/* Gives the worker real-time priority. */
+void migrate_data_hurry(void);
+/* Source: all processes are frozen, and then CRIU has finished with the directories. */
+void migrate_data_frozen(void);
+void migrate_data_last(void);
+/* Calls `then` as soon as the transfer is complete or has failed, unless it is stopped first. */
+void migrate_data_then(void (*then)(void));
+void migrate_data_stop(void);
+void migrate_data_requester_gone(unsigned int conn);
+
+void migrate_throttle_end(void);
+void migrate_throttle_requester_gone(unsigned int conn);
 
 /* ---- end.c ---- */
 

@@ -81,6 +81,7 @@ void migrate_data_over(bool stays)
 	/* netd commits or rolls back the directories that are in doubt, but not an image's writable layer. */
 	char *const *dirs = run.opts.data + (migration.dirs == DIRS_IN_DOUBT ? opts_n_volumes(&run.opts) : 0);
 
+	migrate_data_stop();
 	if (migration.dirs < DIRS_IN_PLACE)
 		data_place_forget(dirs);
 	else if (stays)
@@ -107,11 +108,15 @@ static const char *failure_outcome(void)
 /* The data directories have been unpacked next to their final paths. Swaps them into place. */
 static void restore_unpacked(void)
 {
-	const int err = migration.terms.from_checkpoint ? data_place_mark_restored(run.opts.data) : 0;
+	int err = migration.terms.from_checkpoint ? data_place_mark_restored(run.opts.data) : 0;
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (err < 0)
 		snprintf(error, sizeof(error), "cannot replace the data directories: %s", strerror(-err));
+	if (migrate_data_streams() && *migrate_data_error()) {
+		snprintf(error, sizeof(error), "%s", migrate_data_error());
+		err = -EIO;
+	}
 	migration.dirs = !err && data_place_swap(run.opts.data, error, sizeof(error)) == 0 ? DIRS_IN_PLACE
 											   : DIRS_STAGED;
 	if (migration.dirs == DIRS_IN_PLACE && worker_tell(&migration.holder, "go") == 0)

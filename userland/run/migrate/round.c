@@ -139,6 +139,8 @@ static int start_round(json_t *args)
 	}
 	order = json_pack("{ss ss ss si sb}", "criu", migrate_criu(args) ?: "criu", "dir", path, "base",
 			  migration.dir, "rounds", (int)migration.rounds, "memory", memory);
+	json_object_set_new(order, "data_stream",
+			    json_boolean(!field_true(args, "keep") && migrate_data_streams()));
 	if (builds) {
 		ckpt_round_parent(parent, sizeof(parent), migration.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
@@ -173,6 +175,8 @@ void migrate_round(struct supervisor_request rq, json_t *args, int fd)
 
 void migrate_rounds_end(struct supervisor_request rq)
 {
+	migrate_data_stop();
+	migrate_throttle_end();
 	if (migration.phase == SOURCE_ROUND) {
 		migrate_set_phase(SOURCE_ABORTED);
 		migration.gave_up = rq;
@@ -189,6 +193,8 @@ void migrate_rounds_end(struct supervisor_request rq)
 
 void migrate_rounds_ended(void)
 {
+	migrate_data_stop();
+	migrate_throttle_end();
 	finish();
 	migration.gave_up = (struct supervisor_request){0};
 }

@@ -75,6 +75,8 @@ static void abort_dump(struct supervisor_request rq)
 void migrate_requester_gone(unsigned int conn)
 {
 	migrate_memory_requester_gone(conn);
+	migrate_throttle_requester_gone(conn);
+	migrate_data_requester_gone(conn);
 	if (migration.rq.conn != conn)
 		return;
 	if (migration.busy && dump_in_progress()) {
@@ -117,6 +119,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	worker_stop(&migration.mover);
+	migrate_data_stop();
 	migrate_answer_error(
 		"", "the operation was aborted"); /* fails the request that waited for the transfer */
 	if (!migrate_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
@@ -171,6 +174,8 @@ void migrate_thawed(void)
 	worker_stop(&migration.mover);
 	migrate_memory_stop();
 	migrate_stream_close();
+	migrate_data_stop();
+	migrate_throttle_end();
 	if (migration.phase == SOURCE_UNDOES && migration.terms.keep_images) {
 		migrate_set_phase(SOURCE_KEPT);
 		migrate_await_next();

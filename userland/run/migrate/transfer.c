@@ -193,6 +193,18 @@ void migrate_send_early(int fd)
 		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
 }
 
+/* Complete images let the target restore the application, so the data directories must have arrived before. */
+static void end_early_send(void)
+{
+	if (migration.terms.data_stream && *migrate_data_error())
+		migrate_answer_error("the application continues to run; try again", migrate_data_error());
+	else if (migration.sent)
+		on_transfer_message(migration.sent);
+	else if (worker_tell(&migration.mover, "end") < 0)
+		migrate_answer_error("try again",
+				     "there is no image stream, or the sending process was killed");
+}
+
 void migrate_send(struct supervisor_request rq, json_t *args, int fd)
 {
 	if (!migrate_begin(rq, run.state == RUN_FROZEN && migrate_images_complete(), "a completed dump")) {
@@ -205,11 +217,7 @@ void migrate_send(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migrate_set_phase(SOURCE_SENDS);
-	if (migration.sent)
-		on_transfer_message(migration.sent);
-	else if (worker_tell(&migration.mover, "end") < 0)
-		migrate_answer_error("try again",
-				     "there is no image stream, or the sending process was killed");
+	migrate_data_then(end_early_send);
 }
 
 static struct {
@@ -258,7 +266,7 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 /* Assembles the data directories next to their final paths as each iteration arrives. */
 static bool on_round_received(json_t *answer)
 {
-	if (run.opts.n_data) {
+	if (run.opts.n_data && !migrate_data_streams()) {
 		migrate_unpack(migration.rounds + 1, answer);
 		return true;
 	}
@@ -356,6 +364,8 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 	err = recv_place(args, path, sizeof(path), more);
 	take_hints(args);
 	migrate_rt_priority(!more);
+	if (!more)
+		migrate_data_hurry();
 	if (err < 0) {
 		close(fd);
 		migrate_answer_error("use a directory under /run", strerror(-err));

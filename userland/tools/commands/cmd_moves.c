@@ -3,10 +3,42 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
+
+#define LOGGED_EVERY 10 /* reports of the progress, which come once a second, if stderr is not a terminal */
+
+/* These format a field of the progress, or return NULL. The caller frees the result. */
+
+static char *change_text(json_t *o)
+{
+	char size[32], *text;
+
+	print_bytes(field_number(o, "change_rate"), size, sizeof(size));
+	return json_object_get(o, "change_rate") && asprintf(&text, "%s/s", size) > 0 ? text : NULL;
+}
+
+static char *time_left_text(json_t *o)
+{
+	const long long s = (field_int(o, "left_ms") + 999) / 1000;
+	char *text;
+
+	if (!json_is_integer(json_object_get(o, "left_ms")))
+		return NULL;
+	return (s < 120 ? asprintf(&text, "%llds", s) : asprintf(&text, "%lldm", (s + 30) / 60)) > 0 ? text
+												     : NULL;
+}
+
+static char *throttle_text(json_t *o)
+{
+	const long long percent = field_int(o, "throttle_percent");
+	char *text;
+
+	return percent && asprintf(&text, "%lld%%", percent) > 0 ? text : NULL;
+}
 
 static int run_moves(struct netctl *c)
 {
@@ -16,6 +48,10 @@ static int run_moves(struct netctl *c)
 		{"TO", "to", 0, NULL},
 		{"STEP", "step", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
+		{"LEFT", "left_bytes", TABLE_HIDE | TABLE_RIGHT | TABLE_BYTES, NULL},
+		{"CHANGING", "change_rate", TABLE_HIDE | TABLE_RIGHT, change_text},
+		{"ETA", "left_ms", TABLE_HIDE | TABLE_RIGHT, time_left_text},
+		{"THROTTLE", "throttle_percent", TABLE_HIDE | TABLE_RIGHT, throttle_text},
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 
@@ -48,6 +84,44 @@ static const char *step_text(const char *step)
 	return step;
 }
 
+static bool line_is_open; /* the terminal's last line shows the progress, and the next output replaces it */
+
+static void erase_progress(void)
+{
+	if (line_is_open)
+		fputs("\r\033[K", stderr);
+	line_is_open = false;
+}
+
+static void print_throttle(json_t *event)
+{
+	static json_int_t last;
+	const json_int_t percent = field_int(event, "throttle_percent");
+
+	if (percent != last && percent)
+		fprintf(stderr,
+			"  pre-copy does not converge; throttling the application to %d%% of its CPU time\n",
+			(int)percent);
+	last = percent;
+}
+
+/* The cursor stays at the start of the line, so that an error message overwrites the line. */
+static void print_copying(json_t *event)
+{
+	_free_ char *change = change_text(event), *time_left = time_left_text(event);
+	static unsigned int reports;
+	char left[32], rate[32];
+
+	print_throttle(event);
+	line_is_open = isatty(STDERR_FILENO);
+	if (!field_int(event, "left_bytes") || (!line_is_open && reports++ % LOGGED_EVERY))
+		return;
+	print_bytes(field_number(event, "left_bytes"), left, sizeof(left));
+	print_bytes(field_number(event, "send_rate"), rate, sizeof(rate));
+	fprintf(stderr, "  %s left, sending %s/s, changing %s, time left %s%c", left, rate, change ?: "?",
+		time_left ?: "unknown", line_is_open ? '\r' : '\n');
+}
+
 static void print_progress(struct netctl *c, json_t *event)
 {
 	const char *what = field_string(event, "what") ?: "move";
@@ -58,6 +132,11 @@ static void print_progress(struct netctl *c, json_t *event)
 
 	if (c->json || !strcmp(last, step ?: ""))
 		return;
+	erase_progress();
+	if (json_object_get(event, "left_bytes")) {
+		print_copying(event);
+		return;
+	}
 	snprintf(last, sizeof(last), "%s", step ?: "");
 	if (json_is_number(bytes)) {
 		print_bytes(json_number_value(bytes), done, sizeof(done));
@@ -176,6 +255,8 @@ static void print_summary(json_t *o, const char *target)
 	}
 	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
 	print_rounds_end(o);
+	if (field_int(o, "throttle_percent"))
+		printf(", throttled to %d%%", (int)field_int(o, "throttle_percent"));
 	print_count(o, "held_packets", "packet held", "packets held", &separator);
 	if (field_int(o, "held_packets"))
 		print_ms(o, "stall_ms", "for up to", &(const char *){" "});
@@ -231,7 +312,7 @@ static int run_migrate(struct netctl *c)
 {
 	json_t *args = json_object(), *result = NULL, *o;
 	bool dry_run = netctl_option(c, "dry-run") != NULL;
-	const char *max_pause = netctl_option(c, "max-pause");
+	const char *max_pause = netctl_option(c, "max-pause"), *bandwidth = netctl_option(c, "bandwidth");
 	int r;
 
 	if (!netctl_put_what(args, c->arg[0])) {
@@ -241,6 +322,8 @@ static int run_migrate(struct netctl *c)
 	json_object_set_new(args, "node", json_string(c->arg[1]));
 	if (max_pause)
 		json_object_set_new(args, "max_pause_ms", json_integer(netctl_milliseconds(max_pause)));
+	if (bandwidth)
+		json_object_set_new(args, "bandwidth", json_integer(netctl_rate(bandwidth)));
 	if (dry_run)
 		json_object_set_new(args, "dry_run", json_true());
 	else
@@ -248,6 +331,7 @@ static int run_migrate(struct netctl *c)
 			c, "netctl: the migration continues; follow it with `netctl moves` or abort it with "
 			   "`netctl cancel`");
 	r = netctl_request(c, "migrate", args, print_progress, &result);
+	erase_progress();
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
@@ -274,7 +358,9 @@ const struct netctl_command cmd_migrate = {
 	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
 		     "only check whether the migration is possible, and estimate the freeze"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
-		     "refuse if the estimated freeze is longer, for example 200ms"}},
+		     "refuse if the estimated freeze is longer, for example 200ms"},
+		    {"bandwidth", "RATE", VALUE_RATE, NULL,
+		     "limit pre-copy to this many bytes per second, for example 50M"}},
 	.run = run_migrate,
 };
 

@@ -50,14 +50,15 @@ struct freeze_time freeze_time_estimate(const struct freeze_time_work *w,
 				      (double)w->data_files * DATA_FILE_MS +
 				      (double)w->data_bytes / MB * DATA_MB_MS,
 	};
-	double wire_ms = nodes->link_mbit ? (double)w->memory * 8 / (nodes->link_mbit * 1e3) : 0;
+	const uint64_t sent[FREEZE_TIME_PARTS] = {
+		[FREEZE_TIME_MEMORY] = w->memory, [FREEZE_TIME_FILES] = w->data_sent};
 	struct freeze_time d = {0};
 
 	for (int p = 0; p < FREEZE_TIME_PARTS; p++) {
 		double ms = cpu_ms[p] * nodes->slowness;
 
-		if (p == FREEZE_TIME_MEMORY)
-			ms = max(ms, wire_ms);
+		if (nodes->link_mbit)
+			ms = max(ms, (double)sent[p] * 8 / (nodes->link_mbit * 1e3));
 		d.part_ms[p] = ms * (1 + history->excess[p]);
 		d.ms += d.part_ms[p];
 	}

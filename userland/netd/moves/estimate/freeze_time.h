@@ -27,8 +27,9 @@ struct freeze_time_work {
 	uint64_t connections;
 	bool fast_path;
 	uint64_t descriptors; /* other than connections */
-	uint64_t data_files;  /* entries in --data directories */
-	uint64_t data_bytes;  /* size of those that have changed */
+	uint64_t data_files;  /* entries in --data directories that are examined */
+	uint64_t data_bytes;  /* bytes of them that are read */
+	uint64_t data_sent;   /* bytes of them that are known to need sending */
 };
 
 struct freeze_time_nodes {

@@ -76,8 +76,9 @@ static struct freeze_time_work work_of(const struct move_source *s, json_t *size
 		.fast_path = field_true(s->checked, "fastpath") &&
 			     strcmp(s->netd->conf.connections, "criu") != 0,
 		.descriptors = count(size, "descriptors"),
-		.data_files = count(size, "data_files"),
-		.data_bytes = count(size, "data_bytes"),
+		.data_files = s->data.used ? s->data.walked : count(size, "data_files"),
+		.data_bytes = s->data.used ? s->data.compared + s->data.left : count(size, "data_bytes"),
+		.data_sent = s->data.left,
 	};
 }
 
@@ -116,9 +117,13 @@ json_t *move_estimate_check(struct move_source *s)
 	json_t *size = json_object_get(s->checked, "size");
 	struct freeze_time_work work = work_of(s, size);
 	struct freeze_time *d = &s->estimate.freeze;
+	struct freeze_time_nodes nodes = s->estimate.nodes;
+	const unsigned int mbit = (unsigned int)(s->sent.rate * 8 / 1000000);
 
+	if (mbit && (!nodes.link_mbit || mbit < nodes.link_mbit)) /* pre-copy has measured the real speed */
+		nodes.link_mbit = mbit;
 	if (size)
-		*d = freeze_time_estimate(&work, &s->estimate.nodes, &history);
+		*d = freeze_time_estimate(&work, &nodes, &history);
 	if (!s->max_pause_ms)
 		return NULL;
 	if (!size)

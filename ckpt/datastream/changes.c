@@ -1,0 +1,321 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Learns what has changed in the data directories. fanotify reports the names and inodes that any process changes,
+ * and the tracer (lib/loaders/file_writes.h) adds the ranges of the application's writes. Everything that these
+ * two cannot describe is compared:
+ *
+ *   a write by another process, or one without a known range   that file, once
+ *   a shared writable mapping                                  that file, in each pass
+ *   lost reports                                               the files with a new ctime, found by one walk
+ *   asynchronous I/O, 32-bit code, or no tracking at all       the same, in each pass
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/fanotify.h>
+
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/image/layers.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/loaders/file_writes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/fnv.h"
+
+#define SAME_TIME_NS 1000000000LL /* file timestamps are coarse */
+#define NAME_EVENTS  (FAN_CREATE | FAN_DELETE | FAN_MOVE)
+#define WRITE_EVENTS (FAN_MODIFY | FAN_CLOSE_WRITE) /* a mapping causes only the latter */
+#define FILE_EVENTS  (WRITE_EVENTS | FAN_ATTRIB)
+#define ALL_EVENTS   (FILE_EVENTS | NAME_EVENTS | FAN_ONDIR)
+#define READS_MAX    256 /* enough for a full queue; other programs can fill it faster than it is read */
+
+/* A file_key() that has had a shared mapping at some time during the migration. */
+struct mapping {
+	struct link link;
+	bool writable;
+};
+
+/* ---- timestamps ---- */
+
+static int64_t ctime_ns(const struct stat *st)
+{
+	return st->st_ctim.tv_sec * 1000000000LL + st->st_ctim.tv_nsec;
+}
+
+void changes_note(struct node *n, const struct stat *st)
+{
+	n->ctime_ns = ctime_ns(st);
+	n->recent = n->ctime_ns + SAME_TIME_NS > clock_read_ns(CLOCK_REALTIME);
+}
+
+/* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
+static bool keeps_ctime(const struct dir *d)
+{
+	return d->fs_type != TMPFS_MAGIC && d->fs_type != RAMFS_MAGIC;
+}
+
+bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st)
+{
+	return n->recent || n->ctime_ns != ctime_ns(st) ||
+	       (n->type == S_IFREG && (n->size != (uint64_t)st->st_size || (n->size && !keeps_ctime(d))));
+}
+
+/* ---- mappings ---- */
+
+static void note_mapping(struct data_sender *s, uint64_t inode, bool writable)
+{
+	struct link *l = index_find(&s->mappings, inode, NULL);
+	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
+
+	if (!l)
+		index_add(&s->mappings, &m->link, inode);
+	m->writable |= writable;
+}
+
+static bool may_become_writable(pid_t pid, const struct procfs_map *map)
+{
+	char path[96];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
+	return lstat(path, &st) < 0 || st.st_mode & S_IWUSR;
+}
+
+static void stop_trusting(struct data_sender *s)
+{
+	for_each_dir(d, s)
+		d->untracked = true;
+}
+
+static void find_mappings_of(struct data_sender *s, pid_t pid)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
+	char stored[PATH_MAX];
+	struct stat st;
+
+	while (procfs_next_map(&maps, &map)) {
+		const bool writable = procfs_map_writes_file(&map);
+
+		if (map.perms[3] != 's' || (!writable && !may_become_writable(pid, &map)))
+			continue;
+		if (strncmp(map.path, "/[aio]", 6) == 0)
+			stop_trusting(s);
+		note_mapping(s, file_key(map.device, map.inode), writable);
+		/* The writable layer of an image has other inodes than the overlay that the program maps. */
+		if (image_node_path(map.path, stored) == stored && lstat(stored, &st) == 0)
+			for_each_dir(d, s)
+				note_mapping(s, file_key(d->device, st.st_ino), writable);
+	}
+}
+
+void changes_find_mappings(struct data_sender *s)
+{
+	_free_ pid_t *pids = s->source.pids();
+
+	for (const pid_t *p = pids; p && *p; p++)
+		find_mappings_of(s, *p);
+}
+
+static void suspect(struct dir *d, struct node *n)
+{
+	if (n->type == S_IFREG)
+		tree_change_all(&d->tree, n);
+}
+
+void changes_suspect_mapped(struct dir *d)
+{
+	index_for_all(m, &d->sender->mappings) {
+		if (!link_owner(m, struct mapping, link)->writable)
+			continue;
+		index_for_each(l, &d->tree.by_inode, m->key)
+			suspect(d, link_owner(l, struct node, by_inode));
+	}
+}
+
+/* ---- the tracer ---- */
+
+static void on_write(void *sender, const struct file_write *w)
+{
+	struct data_sender *s = sender;
+
+	if (w->kind == FILE_WRITE_MAPPED || w->kind == FILE_WRITE_MAPPED_READ_ONLY) {
+		note_mapping(s, w->inode, w->kind == FILE_WRITE_MAPPED);
+		return;
+	}
+	for_each_dir(d, s)
+		index_for_each(l, &d->tree.by_inode, w->inode) {
+			struct node *n = link_owner(l, struct node, by_inode);
+
+			d->tree.changed += w->to == FILE_WRITE_END ? 0 : w->to - w->from;
+			if (w->kind == FILE_WRITE_RANGE)
+				tree_change_range(&d->tree, n, w->from, w->to);
+			else
+				suspect(d, n);
+		}
+}
+
+static void suspect_modified(struct dir *d)
+{
+	index_for_all(l, &d->tree.by_handle) {
+		if (link_owner(l, struct node, by_handle)->modified)
+			suspect(d, link_owner(l, struct node, by_handle));
+	}
+}
+
+static void on_doubts(struct data_sender *s, unsigned int doubts)
+{
+	if (doubts & 1U << FILE_DOUBT_BLIND)
+		stop_trusting(s);
+	if (doubts & 1U << FILE_DOUBT_UNPROTECTED)
+		index_for_all(m, &s->mappings)
+			link_owner(m, struct mapping, link)->writable = true;
+	for_each_dir(d, s) {
+		d->missed |= doubts & 1U << FILE_DOUBT_LOST;
+		if (doubts & (1U << FILE_DOUBT_LOST | 1U << FILE_DOUBT_UNNAMED))
+			suspect_modified(d);
+	}
+}
+
+/* ---- fanotify ---- */
+
+static void on_inode_event(struct dir *d, struct node *n, const struct fanotify_event_metadata *e)
+{
+	tree_queue(&d->tree, n, QUEUE_CONTENT);
+	n->modified |= e->mask & FAN_MODIFY;
+	if (e->mask & WRITE_EVENTS && !file_writes_traces(d->sender->tracer, e->pid))
+		suspect(d, n);
+}
+
+/* An event about a file names both the file and its directory. An event about a directory has the name ".". */
+static void on_record(struct dir *d, const struct fanotify_event_metadata *e,
+		      const struct fanotify_event_info_fid *record)
+{
+	const struct file_handle *handle = (const void *)record->handle;
+	const uint64_t key = fnv1a_bytes(FNV1A_START, handle->f_handle, handle->handle_bytes);
+	const char *name = record->hdr.info_type == FAN_EVENT_INFO_TYPE_DFID_NAME
+				   ? (const char *)handle->f_handle + handle->handle_bytes
+				   : ".";
+
+	index_for_each(l, &d->tree.by_handle, key) {
+		struct node *n = link_owner(l, struct node, by_handle);
+
+		if (strcmp(name, ".") == 0)
+			on_inode_event(d, n, e);
+		else if (e->mask & NAME_EVENTS && n->type == S_IFDIR)
+			tree_change_name(&d->tree, n, name);
+	}
+}
+
+/* Events are aligned to only four bytes. */
+static size_t on_event(struct dir *d, const char *event)
+{
+	const struct fanotify_event_info_fid *record;
+	struct fanotify_event_metadata e;
+
+	memcpy(&e, event, sizeof(e));
+	d->missed |= e.mask & FAN_Q_OVERFLOW;
+	for (size_t at = e.metadata_len; at < e.event_len; at += record->hdr.len) {
+		record = (const void *)(event + at);
+		on_record(d, &e, record);
+	}
+	return e.event_len;
+}
+
+static void read_events(struct dir *d)
+{
+	static char events[1 << 16] __attribute__((aligned(8)));
+
+	for (int i = 0; i < READS_MAX; i++) {
+		const ssize_t n = read(d->notify, events, sizeof(events));
+
+		for (ssize_t at = 0; at < n;)
+			at += (ssize_t)on_event(d, events + at);
+		d->missed |= n < 0 && errno != EAGAIN;
+		if (n < (ssize_t)sizeof(events) / 2)
+			return;
+	}
+	d->missed = true;
+}
+
+/* A doubt is raised after the events that it refers to, so those are read before it is applied. */
+void changes_collect(struct data_sender *s)
+{
+	const unsigned int doubts = s->tracer ? file_writes_read(s->tracer) : 0;
+
+	for_each_dir(d, s) {
+		if (d->notify >= 0)
+			read_events(d);
+	}
+	on_doubts(s, doubts);
+}
+
+/* A mark on the directory alone would miss a write through a hard link elsewhere. */
+void changes_watch(struct dir *d, int fd, mode_t type)
+{
+	if (d->marks_inodes && !d->untracked &&
+	    fanotify_mark(d->notify, FAN_MARK_ADD, type == S_IFDIR ? ALL_EVENTS : FILE_EVENTS, AT_FDCWD,
+			  fd_path(fd).text) < 0)
+		d->untracked = true;
+}
+
+/*
+ * The file system must be local, and stat() must report the kernel's inode numbers. A program changes the
+ * writable layer of an image through other inodes.
+ */
+static bool is_trackable(const struct dir *d)
+{
+	static const long types[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+				     F2FS_SUPER_MAGIC, TMPFS_MAGIC,	OVERLAYFS_SUPER_MAGIC};
+
+	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++)
+		if (d->fs_type == types[i])
+			return d->device && !image_is_layer(d->name);
+	return false;
+}
+
+/* Overlays and Btrfs subvolumes accept no mark on the whole file system. */
+static void watch_dir(struct dir *d)
+{
+	if (d->sender->tracer && is_trackable(d))
+		d->notify = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_MARKS | FAN_REPORT_FID |
+						  FAN_REPORT_DFID_NAME,
+					  O_RDONLY);
+	d->untracked = d->notify < 0;
+	d->marks_inodes = !d->untracked && fanotify_mark(d->notify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM,
+							 ALL_EVENTS, AT_FDCWD, fd_path(d->fd).text) < 0;
+	changes_watch(d, d->fd, S_IFDIR);
+	if (d->untracked) { /* the kernel may have no file handles for it either */
+		close_fd(&d->notify);
+		d->notify = -1;
+	}
+}
+
+void changes_begin(struct data_sender *s)
+{
+	bool any = false;
+
+	for_each_dir(d, s)
+		any |= is_trackable(d);
+	if (any && s->source.cgroup)
+		s->tracer = file_writes_open(s->source.cgroup, on_write, s);
+	for_each_dir(d, s)
+		watch_dir(d);
+	changes_find_mappings(s);
+}
+
+void changes_end(struct data_sender *s)
+{
+	for_each_dir(d, s)
+		close_fd(&d->notify);
+	file_writes_close(s->tracer);
+	for (size_t i = 0; i < s->mappings.size; i++)
+		for (struct link *l = s->mappings.slots[i], *next; l; l = next) {
+			next = l->next;
+			free(link_owner(l, struct mapping, link));
+		}
+	free(s->mappings.slots);
+}

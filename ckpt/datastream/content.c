@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Sends the changed ranges and the attributes of an inode. If the ranges are unknown, it sends checksums, and the
+ * receiver asks for the blocks that differ. The application may write meanwhile, because each write leads to
+ * another report or comparison.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "ckpt/datastream/attributes.h"
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/util/cleanup.h"
+
+struct file {
+	struct dir *dir;
+	int fd;
+	bool dense; /* it has about as many blocks as its size needs */
+};
+
+typedef int chunk_fn(const struct file *f, uint64_t at, size_t len);
+
+static uint64_t min(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static int put_data(const struct file *f, uint64_t at, size_t len)
+{
+	char *payload = wire_space(f->dir->sender);
+	const ssize_t n = payload ? file_read(f->fd, payload, len, at) : -ECONNRESET;
+
+	if (n > 0)
+		wire_add(f->dir->sender, (struct record){RECORD_DATA, f->dir->number, (uint32_t)n, at, 0});
+	return n < 0 ? (int)n : 0;
+}
+
+static int put_sums(const struct file *f, uint64_t at, size_t len)
+{
+	struct data_sender *s = f->dir->sender;
+	struct data_sum sums[CHUNK_BLOCKS];
+	const int n = file_sums(&s->summer, f->fd, at, len, sums);
+
+	s->summed += len;
+	return n < 0 ? n
+		     : wire_put(s,
+				(struct record){RECORD_SUMS, f->dir->number, (uint32_t)n * sizeof(*sums), at,
+						len},
+				sums);
+}
+
+static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
+{
+	struct data_sender *s = f->dir->sender;
+	int err = 0;
+
+	for (; !err && at < end; at += RECORD_CHUNK) {
+		err = put(f, at, min(end - at, RECORD_CHUNK));
+		s->in_progress -= min(s->in_progress, min(end - at, RECORD_CHUNK));
+		send_tick(s);
+	}
+	return err;
+}
+
+/* The search for the next hole can cover the whole file, which is too slow for a small range. */
+static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
+{
+	int err = 0;
+
+	if (at < end && f->dense && end - at < RECORD_CHUNK &&
+	    lseek(f->fd, (off_t)at, SEEK_DATA) == (off_t)at)
+		return put_chunks(f, at, end, put);
+	for (uint64_t from, to = 0; !err && at < end; at = to) {
+		from = at;
+		err = file_next_data(f->fd, &from, &to, end);
+		if (!err && from > at)
+			err = wire_put(f->dir->sender,
+				       (struct record){RECORD_HOLE, f->dir->number, 0, at, from - at}, NULL);
+		err = err ?: put_chunks(f, from, to, put);
+	}
+	return err;
+}
+
+/*
+ * What lies beyond the end of the target's copy is always sent, so appending needs no range. A report that is
+ * collected after `size` was read must stay pending, so this takes the changes before it writes to the stream.
+ */
+static int put_changes(const struct file *f, struct node *n, struct record open, const char *path)
+{
+	struct data_sender *s = f->dir->sender;
+	const uint64_t size = open.b, kept = min(n->size, size);
+	struct pending p;
+	int err;
+
+	s->in_progress = n->expected;
+	p = tree_take(&f->dir->tree, n);
+	n->size = size;
+	n->modified &= !p.all && kept;
+	err = wire_put(s, open, path);
+	for (size_t i = 0; !err && i < p.len / sizeof(struct range); i++) {
+		const struct range *r = (struct range *)p.list + i;
+
+		err = put_range(f, r->from, min(r->to, kept), put_data);
+	}
+	free(p.list);
+	if (!err && p.all)
+		err = put_range(f, 0, kept, put_sums);
+	err = err ?: put_range(f, kept, size, put_data);
+	s->in_progress = 0;
+	return err;
+}
+
+static int put_attributes(struct dir *d, int fd, const struct stat *st)
+{
+	char *payload = wire_space(d->sender);
+	const ssize_t len = payload ? attributes_read(fd, st, payload) : -ECONNRESET;
+
+	if (len > 0)
+		wire_add(d->sender,
+			 (struct record){.type = RECORD_ATTRS, .dir = d->number, .len = (uint32_t)len});
+	return len < 0 ? (int)len : 0;
+}
+
+/* Returns -ESTALE if the node has to wait for a later pass. */
+static int put_node(struct dir *d, struct node *n)
+{
+	char path[PATH_MAX];
+	struct stat st;
+	_close_ int found = names_open(d, n, path, &st);
+	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen(found, O_RDONLY) : take_fd(found);
+	const struct file f = {d, fd, fd >= 0 && st.st_blocks * S_BLKSIZE >= st.st_size};
+	struct record open = {.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
+	int err;
+
+	if (fd == -ESTALE || fd == -EAGAIN) /* -EAGAIN: the file has a lease */
+		return -ESTALE;
+	if (fd < 0)
+		return send_fail(d, path, fd);
+	changes_note(n, &st);
+	open.len = (uint32_t)strlen(path) + 1;
+	open.b = (uint64_t)st.st_size;
+	err = n->type == S_IFREG ? put_changes(&f, n, open, path) : wire_put(d->sender, open, path);
+	err = err ?: put_attributes(d, fd, &st);
+	return err ? send_fail(d, path, err == -ESTALE ? -EIO : err) : 0;
+}
+
+int content_send(struct dir *d)
+{
+	struct node *n;
+
+	d->tree.epoch++;
+	while ((n = tree_next(&d->tree, QUEUE_CONTENT))) {
+		const int err = put_node(d, n);
+
+		if (err == -ESTALE)
+			tree_queue(&d->tree, n, QUEUE_CONTENT);
+		else if (err)
+			return err;
+	}
+	return 0;
+}

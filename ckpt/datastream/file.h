@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The operations on files that both ends of the stream need. Functions that return int return -errno on failure. */
+#ifndef SSI_DATASTREAM_FILE_H
+#define SSI_DATASTREAM_FILE_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "ckpt/datadir/data_sum.h"
+#include "ckpt/datastream/format.h"
+
+#define CHUNK_BLOCKS (RECORD_CHUNK / DATA_BLOCK)
+
+/* The path through which a system call reaches the file of an O_PATH fd, even a symlink. */
+struct fd_path {
+	char text[32];
+};
+struct fd_path fd_path(int fd);
+
+/* Opens `path` strictly below `dir`, on the same mount and without following symlinks. "" is `dir` itself. */
+int file_open_below(int dir, const char *path, int flags);
+/* Opens the file of an O_PATH fd. The caller must know its type, because opening a device has side effects. */
+int file_reopen(int fd, int flags);
+
+/* Returns less than `len` only at the end of the file. */
+ssize_t file_read(int fd, void *buf, size_t len, uint64_t at);
+/*
+ * Finds the first range with data within [*from, end). Sets *from and *to, both to `end` if there is none.
+ * Returns 0 or -errno.
+ */
+int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end);
+
+struct summer {
+	uint64_t key[DATA_WORDS];
+	uint64_t chunk[RECORD_CHUNK / 8];
+};
+/*
+ * Reads up to RECORD_CHUNK bytes into s->chunk, and computes the checksum of each block. Zeros complete the last
+ * block and replace bytes beyond the end of the file. Returns the number of blocks.
+ */
+int file_sums(struct summer *s, int fd, uint64_t at, size_t len, struct data_sum sums[CHUNK_BLOCKS]);
+
+/* What the checking mode compares. It does not depend on the file system, or on which zeros are holes. */
+struct data_digest {
+	uint64_t mode, uid, gid, mtime_s;
+	uint64_t size; /* of a directory: the number of entries; of a device: its number */
+	uint64_t attributes;
+	struct data_sum content;
+};
+/* `fd` may have O_PATH. `progress` may be NULL. */
+int file_digest(struct summer *s, int fd, struct data_digest *d, void (*progress)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Makes the names in the target's copy equal to those of the original. A report only says which name to examine,
+ * so the order and number of the reports do not matter. An inode that loses its last name waits in RECORD_SPARE
+ * until the end of the pass. A rename therefore sends no content, whichever of its names is examined first.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <string.h>
+
+#include "bpf/migrate/file_writes.h"
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fnv.h"
+
+#define RETRIES 8 /* for the directories whose new names become known during the pass */
+
+/* ---- finding the originals ---- */
+
+/* An overlay can report another number to stat() than its inode has. */
+static uint64_t overlay_inode(int fd)
+{
+	unsigned long long inode = 0;
+	_procfs_ struct procfs info = {0};
+	char name[32];
+
+	snprintf(name, sizeof(name), "fdinfo/%d", fd);
+	info = procfs_open(0, name);
+	while (procfs_next_line(&info) && sscanf(info.line, "ino: %llu", &inode) != 1)
+		;
+	return inode;
+}
+
+int names_identify(const struct dir *d, int fd, struct identity *id, struct stat *st)
+{
+	union {
+		struct file_handle handle;
+		char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+	} u = {.handle.handle_bytes = MAX_HANDLE_SZ};
+	char target[PATH_MAX];
+	ssize_t len = 0;
+	int mount;
+
+	if (fstat(fd, st) < 0 ||
+	    (S_ISLNK(st->st_mode) && (len = readlinkat(fd, "", target, sizeof(target))) < 0))
+		return -errno;
+	id->inode = file_key(d->device, d->fs_type == OVERLAYFS_SUPER_MAGIC ? overlay_inode(fd) : st->st_ino);
+	id->stamp =
+		fnv1a_bytes(FNV1A_START ^ (st->st_mode & S_IFMT) ^ st->st_rdev << 16, target, (size_t)len);
+	if (name_to_handle_at(fd, "", &u.handle, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) == 0 ||
+	    (errno == EINVAL &&
+	     name_to_handle_at(fd, "", &u.handle, &mount, AT_EMPTY_PATH) == 0)) /* before Linux 6.5 */
+		id->handle = fnv1a_bytes(FNV1A_START, u.handle.f_handle, u.handle.handle_bytes);
+	else if (d->notify <
+		 0) /* a walk compares an inode whose number was reused, because its ctime is new */
+		id->handle = fnv1a_bytes(st->st_dev, &st->st_ino, sizeof(st->st_ino));
+	else
+		return -errno;
+	return 0;
+}
+
+/* A mount is left out like a missing entry. The check in the freeze refuses it. */
+static bool is_gone(int err)
+{
+	return err == -ENOENT || err == -ENOTDIR || err == -ELOOP || err == -EXDEV || err == -ESTALE;
+}
+
+static int open_name(struct dir *d, const struct node *n, const struct name *name, char path[PATH_MAX],
+		     struct stat *st)
+{
+	const int len = tree_path(&d->tree, name, path);
+	_close_ int fd = -1;
+	struct identity id;
+	int err;
+
+	if (len < 0)
+		return send_fail(d, RECORD_COPY, len);
+	if (*path != *RECORD_COPY)
+		return -ESTALE;
+	fd = file_open_below(d->fd, path + (name ? 2 : 1), O_PATH);
+	err = fd < 0 ? fd : names_identify(d, fd, &id, st);
+	if (is_gone(err) || (!err && !node_is(n, &id)))
+		return -ESTALE;
+	return err ? send_fail(d, path, err) : take_fd(fd);
+}
+
+int names_open(struct dir *d, const struct node *n, char path[PATH_MAX], struct stat *st)
+{
+	const struct name *name = LIST_FIRST(&n->names);
+	int fd;
+
+	do
+		fd = open_name(d, n, name, path, st);
+	while (fd == -ESTALE && name && (name = LIST_NEXT(name, of_node)));
+	return fd;
+}
+
+/* ---- changing the target's copy ---- */
+
+/* The payload is the PATH of `first`, and then that of `second` or else `text`. */
+static int put(struct dir *d, struct record head, const struct name *first, const struct name *second,
+	       const char *text)
+{
+	char *payload = wire_space(d->sender);
+	int len, more;
+
+	if (!payload)
+		return -ECONNRESET;
+	len = tree_path(&d->tree, first, payload);
+	if (len < 0)
+		return send_fail(d, RECORD_COPY, len);
+	more = second ? tree_path(&d->tree, second, payload + len + 1)
+		      : sprintf(payload + len + 1, "%s", text);
+	if (more < 0)
+		return send_fail(d, RECORD_COPY, more);
+	head.dir = d->number;
+	head.len = (uint32_t)(len + more + 2);
+	wire_add(d->sender, head);
+	/* This changes the modification times of the target's directories. */
+	tree_queue(&d->tree, first->dir, QUEUE_CONTENT);
+	tree_queue(&d->tree, (second ?: first)->dir, QUEUE_CONTENT);
+	return 0;
+}
+
+static int remove_name(struct dir *d, struct name *name)
+{
+	const int err = put(d, (struct record){.type = RECORD_REMOVE}, name, NULL, "");
+
+	tree_remove_name(&d->tree, name);
+	return err;
+}
+
+/* Gives the inode of `old` another name. With RECORD_RENAME it loses the old one. */
+static int add_name(struct dir *d, enum record_type how, struct name *old, struct node *dir, const char *text)
+{
+	const struct name *added = tree_add_name(&d->tree, dir, text, old->node);
+	const int err = put(d, (struct record){.type = how}, old, added, NULL);
+
+	if (how == RECORD_RENAME)
+		tree_remove_name(&d->tree, old);
+	return err;
+}
+
+static int detach(struct dir *d, struct name *name)
+{
+	char text[16];
+
+	if (LIST_FIRST(&name->node->names) != name || LIST_NEXT(name, of_node))
+		return remove_name(d, name);
+	snprintf(text, sizeof(text), "%u", ++d->serial);
+	return add_name(d, RECORD_RENAME, name, d->tree.spare, text);
+}
+
+static int attach(struct dir *d, struct node *n, struct node *dir, const char *text)
+{
+	struct name *old = LIST_FIRST(&n->names);
+
+	if (n->type != S_IFDIR)
+		return add_name(d, old->dir == d->tree.spare ? RECORD_RENAME : RECORD_LINK, old, dir, text);
+	if (tree_is_below(dir, n)) { /* renames since `dir` was opened have reversed their order */
+		tree_change_name(&d->tree, dir, text);
+		return 0;
+	}
+	return add_name(d, RECORD_RENAME, old, dir, text);
+}
+
+static int create(struct dir *d, int fd, const struct identity *id, const struct stat *st, struct node *dir,
+		  const char *text)
+{
+	struct node *n = tree_add(&d->tree, id, st->st_mode & S_IFMT);
+	const struct name *name = tree_add_name(&d->tree, dir, text, n);
+	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
+	char target[PATH_MAX] = "";
+
+	changes_watch(d, fd, n->type);
+	tree_queue(&d->tree, n, QUEUE_CONTENT);
+	if (n->type == S_IFLNK && readlinkat(fd, "", target, sizeof(target) - 1) < 0)
+		return send_fail(d, RECORD_COPY, -errno);
+	if (n->type == S_IFDIR) {
+		tree_change_all(&d->tree, n);
+		tree_queue_now(&d->tree, n, QUEUE_NAMES);
+	} else if (n->type == S_IFREG) {
+		tree_expect(&d->tree, n, size < allocated ? size : allocated);
+		n->size = d->has_old ? size : 0;
+		n->pending.all = d->has_old;
+	}
+	return put(d, (struct record){.type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size}, name,
+		   NULL, target);
+}
+
+/* ---- examining names ---- */
+
+static int fail_at(struct dir *d, const struct node *dir, int err)
+{
+	char path[PATH_MAX];
+
+	return send_fail(d, tree_path(&d->tree, LIST_FIRST(&dir->names), path) < 0 ? RECORD_COPY : path, err);
+}
+
+/* Saves a walk most of its system calls. Any other inode under this name would have a later ctime. */
+static bool is_untouched(const struct dir *d, const struct name *name, int dir_fd)
+{
+	struct stat st;
+
+	return name && d->walking && fstatat(dir_fd, name->text, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       file_key(d->device, st.st_ino) == name->node->by_inode.key &&
+	       !changes_may_differ(d, name->node, &st);
+}
+
+static int examine(struct dir *d, struct node *dir, int dir_fd, const char *text)
+{
+	struct name *name = tree_find_name(&d->tree, dir, text);
+	_close_ int fd = -1;
+	struct identity id;
+	struct node *n;
+	struct stat st;
+	int err;
+
+	d->sender->examined++;
+	send_tick(d->sender);
+	if (is_untouched(d, name, dir_fd))
+		return 0;
+	fd = file_open_below(dir_fd, text, O_PATH);
+	err = fd < 0 ? fd : names_identify(d, fd, &id, &st);
+	if (err && !is_gone(err))
+		return fail_at(d, dir, err);
+	if (err || S_ISSOCK(st.st_mode)) /* CRIU binds a socket again */
+		return name ? detach(d, name) : 0;
+	n = tree_find(&d->tree, &id);
+	if (n && d->walking && n->type != S_IFDIR && changes_may_differ(d, n, &st))
+		tree_change_all(&d->tree, n);
+	if (name && name->node == n)
+		return 0;
+	err = name ? detach(d, name) : 0;
+	return err ?: n ? attach(d, n, dir, text) : create(d, fd, &id, &st, dir, text);
+}
+
+static int examine_all(struct dir *d, struct node *dir, int path_fd)
+{
+	const int fd = file_reopen(path_fd, O_RDONLY | O_DIRECTORY);
+	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
+	const uint32_t reading = ++d->serial;
+	struct name *name, *next;
+	struct dirent *e;
+	int err = 0;
+
+	if (fd < 0 && !is_gone(fd))
+		return fail_at(d, dir, fd);
+	while (entries && !err && (errno = 0, e = readdir(entries))) {
+		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+			continue;
+		err = examine(d, dir, fd, e->d_name);
+		name = tree_find_name(&d->tree, dir, e->d_name);
+		if (name)
+			name->seen = reading;
+	}
+	if (entries && !err && errno && !is_gone(-errno))
+		return fail_at(d, dir, -errno);
+	for (name = LIST_FIRST(&dir->children); !err && name; name = next) {
+		next = LIST_NEXT(name, of_dir);
+		if (name->seen != reading)
+			err = detach(d, name);
+	}
+	return err;
+}
+
+static int examine_pending(struct dir *d, struct node *dir, int fd)
+{
+	const struct pending p = tree_take(&d->tree, dir);
+	_free_ char *list = p.list;
+	int err = p.all ? examine_all(d, dir, fd) : 0;
+
+	for (size_t at = 0; !err && at < p.len; at += strlen(list + at) + 1)
+		err = examine(d, dir, fd, list + at);
+	tree_queue(&d->tree, dir, QUEUE_CONTENT);
+	return err;
+}
+
+/* Returns 1 if some directories had to wait and others did not, 0 otherwise, or -errno. */
+static int examine_queue(struct dir *d)
+{
+	bool waits = false, advanced = false;
+	char path[PATH_MAX];
+	struct node *dir;
+	struct stat st;
+
+	d->tree.epoch++;
+	while ((dir = tree_next(&d->tree, QUEUE_NAMES))) {
+		_close_ int fd = names_open(d, dir, path, &st);
+		const int err = fd < 0 ? fd : examine_pending(d, dir, fd);
+
+		if (fd == -ESTALE)
+			tree_queue(&d->tree, dir, QUEUE_NAMES);
+		else if (err)
+			return err;
+		waits |= fd < 0;
+		advanced |= fd >= 0;
+	}
+	return waits && advanced;
+}
+
+/* Deleting a large file takes time, so near the freeze that is left to the removal of the staging directory. */
+static int empty_spare(struct dir *d)
+{
+	struct node *dir = d->tree.spare;
+	int err = 0;
+
+	while (!err && (dir != d->tree.spare || !LIST_EMPTY(&dir->children))) {
+		struct name *name = LIST_FIRST(&dir->children) ?: LIST_FIRST(&dir->names);
+
+		dir = LIST_EMPTY(&name->node->children) ? name->dir : name->node;
+		if (dir == name->node)
+			continue;
+		if (dir == d->tree.spare && d->sender->pass != DATA_PASS_ROUND)
+			tree_remove_name(&d->tree, name);
+		else
+			err = remove_name(d, name);
+	}
+	return err;
+}
+
+int names_send(struct dir *d)
+{
+	int result = 1;
+
+	for (int i = 0; result > 0 && (i < RETRIES || d->sender->pass >= DATA_PASS_FROZEN); i++)
+		result = examine_queue(d);
+	return result < 0 ? result : empty_spare(d);
+}

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The sender's passes. A pass sends first the changed names and then the changed content. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/vfs.h>
+
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/safe_path.h"
+
+#define REPORT_MS   250
+#define LAST_SWEEPS 6 /* a frozen directory needs two: one to compare, and one to send the differences */
+
+int send_fail(struct dir *d, const char *path, int err)
+{
+	struct data_sender *s = d->sender;
+
+	if (!*s->error)
+		snprintf(s->error, sizeof(s->error), "cannot read %.300s%.500s: %s", d->name, path + 1,
+			 strerror(-err));
+	return err;
+}
+
+static int result(const struct data_sender *s, int err, char error[CKPT_ERROR_MAX])
+{
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "%s", *s->error ? s->error : strerror(-err));
+	return err;
+}
+
+struct data_stats data_sender_stats(const struct data_sender *s)
+{
+	struct data_stats stats = {.sent = s->sent,
+				   .left = s->in_progress,
+				   .summed = s->summed,
+				   .examined = s->examined,
+				   .compared = s->compared};
+
+	for_each_dir(d, s) {
+		stats.left += d->tree.expected;
+		stats.changed += d->tree.changed;
+		stats.walked += d->untracked ? d->tree.names.n : 0;
+	}
+	return stats;
+}
+
+void data_sender_collect(struct data_sender *s)
+{
+	changes_collect(s);
+	s->collected_ms = monotonic_ms();
+}
+
+/* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
+void send_tick(struct data_sender *s)
+{
+	const int64_t now = monotonic_ms();
+
+	if (s->pass < DATA_PASS_FROZEN && now - s->collected_ms >= DATA_COLLECT_MS)
+		data_sender_collect(s);
+	if (now - s->reported_ms >= REPORT_MS) {
+		const struct data_stats stats = data_sender_stats(s);
+
+		s->reported_ms = now;
+		s->source.progress(&stats);
+	}
+}
+
+/* ---- planning a pass ---- */
+
+/* Reading the directory would put events into the application's fanotify group, which blocks the dump. */
+static void postpone_if_watched(struct data_sender *s)
+{
+	_free_ pid_t *pids = s->source.pids();
+
+	for_each_dir(d, s)
+		d->postponed |= data_watch_find(pids, d->name) != DATA_UNWATCHED;
+}
+
+static bool takes_part(const struct dir *d)
+{
+	switch (d->sender->pass) {
+	case DATA_PASS_ROUND:
+		return !d->postponed;
+	case DATA_PASS_FOLLOW:
+	case DATA_PASS_FROZEN:
+		return !d->postponed && !d->untracked;
+	default:
+		return true;
+	}
+}
+
+static void begin_walk(struct dir *d)
+{
+	changes_find_mappings(d->sender);
+	d->walking = true;
+	d->missed = false;
+	index_for_all(l, &d->tree.by_handle) {
+		if (link_owner(l, struct node, by_handle)->type == S_IFDIR)
+			tree_change_all(&d->tree, link_owner(l, struct node, by_handle));
+	}
+}
+
+static int check_not_replaced(struct dir *d)
+{
+	_close_ int fd = safe_path_open(d->name, false);
+	struct stat now, then;
+
+	if (fd >= 0 && fstat(fd, &now) == 0 && fstat(d->fd, &then) == 0 && now.st_dev == then.st_dev &&
+	    now.st_ino == then.st_ino)
+		return 0;
+	snprintf(d->sender->error, CKPT_ERROR_MAX, "%.900s was renamed or replaced during the migration",
+		 d->name);
+	return -ESTALE;
+}
+
+static int plan(struct dir *d)
+{
+	const enum data_pass pass = d->sender->pass;
+
+	d->walking = false;
+	if (d->untracked || d->missed)
+		begin_walk(d);
+	/* DATA_PASS_FROZEN has already compared the mapped files of a tracked directory. */
+	if (pass == DATA_PASS_LAST ? d->walking || d->postponed : pass != DATA_PASS_FOLLOW)
+		changes_suspect_mapped(d);
+	return check_not_replaced(d);
+}
+
+/* ---- running a pass ---- */
+
+static uint64_t suspected_bytes(const struct dir *d)
+{
+	const struct node *n;
+	uint64_t bytes = 0;
+
+	TAILQ_FOREACH(n, &d->tree.queue[QUEUE_CONTENT], queue[QUEUE_CONTENT]) {
+		bytes += n->pending.all && n->ctime_ns ? n->size : 0;
+	}
+	return bytes;
+}
+
+static int commit(struct data_sender *s, bool durably)
+{
+	return wire_call(s, (struct record){.type = RECORD_COMMIT, .a = durably}, NULL);
+}
+
+/* Sends what is queued. Afterwards the blocks that the receiver has asked for are queued. */
+static int sweep(struct data_sender *s, uint64_t *compared)
+{
+	int err = 0;
+
+	s->needed = false;
+	for_each_dir(d, s) {
+		if (err || !takes_part(d))
+			continue;
+		err = names_send(d);
+		d->walking = false;
+		*compared += suspected_bytes(d);
+		err = err ?: content_send(d);
+	}
+	return err ?: s->unconfirmed ? commit(s, false) : 0;
+}
+
+static struct dir *find_unfinished(struct data_sender *s)
+{
+	for_each_dir(d, s) {
+		if (!TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]) || !TAILQ_EMPTY(&d->tree.queue[QUEUE_CONTENT]))
+			return d;
+	}
+	return NULL;
+}
+
+/* Work remains if another program has renamed something in the freeze. */
+static int finish_queues(struct data_sender *s)
+{
+	uint64_t compared = 0;
+	struct dir *d;
+	int err = 0;
+
+	for (int i = 0; !err && (d = find_unfinished(s)); i++) {
+		if (i == LAST_SWEEPS) {
+			snprintf(s->error, sizeof(s->error),
+				 "%.900s keeps changing while the application is frozen", d->name);
+			return -EBUSY;
+		}
+		if (i)
+			begin_walk(d);
+		err = sweep(s, &compared);
+		if (!err && s->needed)
+			err = sweep(s, &compared);
+	}
+	return err;
+}
+
+static int run_pass(struct data_sender *s)
+{
+	uint64_t compared = 0, again = 0;
+	int err = 0;
+
+	if (s->pass == DATA_PASS_ROUND) {
+		postpone_if_watched(s);
+		changes_find_mappings(s);
+	}
+	data_sender_collect(s);
+	for_each_dir(d, s)
+		err = err ?: takes_part(d) ? plan(d) : 0;
+	err = err ?: sweep(s, &compared);
+	if (!err && s->needed)
+		err = sweep(s, &again);
+	if (s->pass == DATA_PASS_LAST)
+		return err ?: finish_queues(s);
+	if (err || s->pass != DATA_PASS_ROUND)
+		return err;
+	s->compared = compared;
+	err = commit(s, true);
+	data_sender_collect(s);
+	return err;
+}
+
+int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
+{
+	s->pass = pass;
+	return result(s, run_pass(s), error);
+}
+
+int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX])
+{
+	int err = 0;
+
+	for_each_dir(d, s)
+		err = err ?: verify ? verify_send(d) : 0;
+	return result(s, err ?: wire_call(s, (struct record){.type = RECORD_END}, NULL), error);
+}
+
+/* ---- lifetime ---- */
+
+static int open_dir(struct dir *d)
+{
+	struct statfs fs;
+	struct statx sx;
+
+	d->fd = safe_path_open(d->name, false);
+	if (d->fd < 0 || fstatfs(d->fd, &fs) < 0 || statx(d->fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &sx) < 0)
+		return send_fail(d, RECORD_COPY, d->fd < 0 ? d->fd : -errno);
+	d->fs_type = fs.f_type;
+	d->device = procfs_mount_device(0, sx.stx_mnt_id);
+	return 0;
+}
+
+static int make_tree(struct dir *d)
+{
+	struct identity id;
+	struct stat st;
+	const int err = names_identify(d, d->fd, &id, &st);
+
+	if (err)
+		return send_fail(d, RECORD_COPY, err);
+	tree_init(&d->tree, &id);
+	return 0;
+}
+
+static int begin(struct data_sender *s)
+{
+	int err = 0;
+
+	for_each_dir(d, s)
+		err = err ?: open_dir(d);
+	if (err)
+		return err;
+	changes_begin(s);
+	for_each_dir(d, s)
+		err = err ?: make_tree(d);
+	arc4random_buf(s->summer.key, sizeof(s->summer.key));
+	return err
+		       ?: wire_call(s,
+				    (struct record){
+					    .type = RECORD_HELLO, .len = sizeof(s->summer.key), .a = s->n},
+				    s->summer.key);
+}
+
+struct data_sender *data_sender_new(const struct data_source *source, int stream, char error[CKPT_ERROR_MAX])
+{
+	struct data_sender *s = must(calloc(1, sizeof(*s)));
+
+	s->source = *source;
+	s->stream = stream;
+	s->reported_ms = monotonic_ms();
+	while (source->dirs[s->n])
+		s->n++;
+	s->dirs = must(calloc(s->n + 1U, sizeof(*s->dirs)));
+	for (uint16_t i = 0; i < s->n; i++)
+		s->dirs[i] = (struct dir){
+			.sender = s, .number = i, .name = source->dirs[i], .fd = -1, .notify = -1};
+	if (result(s, begin(s), error) == 0)
+		return s;
+	data_sender_free(s);
+	return NULL;
+}
+
+void data_sender_free(struct data_sender *s)
+{
+	changes_end(s);
+	for_each_dir(d, s) {
+		tree_free(&d->tree);
+		close_fd(&d->fd);
+	}
+	close(s->stream);
+	free(s->dirs);
+	free(s);
+}

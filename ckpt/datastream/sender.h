@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Internal interface of the sender.
+ *
+ *   send.c     the passes
+ *   names.c    makes the names of the target's copy equal to the original's
+ *   content.c  the same for the content and attributes of an inode
+ *   changes.c  learns which names and inodes have changed
+ *   wire.c     writes records and reads the replies
+ *   verify.c   the checking mode
+ *
+ * Functions that return int return 0 or -errno.
+ */
+#ifndef SSI_DATASTREAM_SENDER_H
+#define SSI_DATASTREAM_SENDER_H
+
+#include "ckpt/datastream/file.h"
+#include "ckpt/datastream/stream.h"
+#include "ckpt/datastream/tree.h"
+
+#define WIRE_BUFFER (RECORD_PAYLOAD_MAX + RECORD_CHUNK)
+
+struct dir {
+	struct data_sender *sender;
+	uint16_t number;
+	const char *name;
+	int fd;
+	long fs_type;
+	unsigned int device; /* of the file system, which on Btrfs and overlays is not what stat() reports */
+	struct tree tree;
+	uint32_t serial; /* numbers the readings of directories and the names in RECORD_SPARE */
+	bool has_old;	 /* see RECORD_OLD */
+	bool postponed;	 /* it may be read only after CRIU's dump */
+	/* changes.c */
+	int notify;	   /* the fanotify group, or -1 */
+	bool marks_inodes; /* the group needs a mark on each inode, because the file system accepts none */
+	bool untracked;	   /* changes can go unreported, so each pass walks the tree */
+	bool missed;	   /* reports were lost, so the next pass does */
+	bool walking;	   /* the current pass does */
+};
+
+struct data_sender {
+	struct data_source source;
+	struct dir *dirs;
+	uint16_t n;
+	enum data_pass pass;
+	char error[CKPT_ERROR_MAX]; /* the first error */
+	int64_t collected_ms, reported_ms;
+	uint64_t in_progress;	   /* the expected bytes of the current file that are still to be read */
+	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */
+	uint64_t summed, examined; /* see struct data_stats */
+	struct summer summer;
+	/* changes.c */
+	struct write_tracer *tracer;
+	struct index mappings;
+	/* wire.c */
+	int stream;
+	uint64_t sent;
+	unsigned int awaited; /* RECORD_DONE replies */
+	bool unconfirmed;     /* records were written since the last RECORD_COMMIT */
+	bool needed;	      /* a RECORD_NEED has arrived */
+	size_t in_len, out_len;
+	char in[1 << 16], out[WIRE_BUFFER];
+};
+
+#define for_each_dir(d, s) for (struct dir *d = (s)->dirs; d < (s)->dirs + (s)->n; d++)
+
+/* ---- send.c ---- */
+
+/* Call often during a pass. Collects changes and reports progress when that is due. */
+void send_tick(struct data_sender *s);
+/* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
+int send_fail(struct dir *d, const char *path, int err);
+
+/* ---- names.c ---- */
+
+/* `fd` may have O_PATH. */
+int names_identify(const struct dir *d, int fd, struct identity *id, struct stat *st);
+/*
+ * Opens the original of a node with O_PATH. Returns -ESTALE if it has none of the names that the tree knows. The
+ * report of that change is then still to come.
+ */
+int names_open(struct dir *d, const struct node *n, char path[PATH_MAX], struct stat *st);
+/* Handles the directories that are in QUEUE_NAMES. Those that cannot be opened stay there. */
+int names_send(struct dir *d);
+
+/* ---- content.c ---- */
+
+/* The same for QUEUE_CONTENT. */
+int content_send(struct dir *d);
+
+/* ---- changes.c ---- */
+
+void changes_begin(struct data_sender *s);
+void changes_end(struct data_sender *s);
+/* Call for each new node, before reading it. */
+void changes_watch(struct dir *d, int fd, mode_t type);
+void changes_collect(struct data_sender *s);
+/* Looks for shared mappings, which may be older than the tracer. */
+void changes_find_mappings(struct data_sender *s);
+/* Queues the files that can change without a report. */
+void changes_suspect_mapped(struct dir *d);
+/* Returns true if a walk that finds this state must compare the file. */
+bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st);
+/* Records the state of a node before it is read. */
+void changes_note(struct node *n, const struct stat *st);
+
+/* ---- wire.c ---- */
+
+/* Returns RECORD_PAYLOAD_MAX bytes for the payload of the next record, or NULL after an error. */
+char *wire_space(struct data_sender *s);
+/* Completes the record whose payload is in that space. */
+void wire_add(struct data_sender *s, struct record head);
+int wire_put(struct data_sender *s, struct record head, const void *payload);
+/* Sends a record that the receiver confirms, and waits for that. */
+int wire_call(struct data_sender *s, struct record head, const void *payload);
+
+/* ---- verify.c ---- */
+
+int verify_send(struct dir *d);
+
+#endif

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Streams data directories into their staging copies on the target of a migration. The sender keeps an index of
+ * the target's copy (tree.h) and tracks the changes to the original (changes.h). Each pass sends the records
+ * (format.h) that make the two equal again. Neither side stores file contents or checksums.
+ *
+ * The functions block, and those that return int return 0 or -errno with a message in `error`. After an error,
+ * a sender can only be freed.
+ */
+#ifndef SSI_DATASTREAM_H
+#define SSI_DATASTREAM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "ckpt/error.h"
+
+/* ---- source ---- */
+
+struct data_stats {
+	uint64_t sent;		   /* bytes on the stream so far */
+	uint64_t left;		   /* bytes that are known to have changed since they were sent */
+	uint64_t changed;	   /* bytes that have changed so far, counting repetitions */
+	uint64_t summed, examined; /* bytes that were compared so far, and names that were looked up */
+	/* The work that even a pass without changes has to do: */
+	uint64_t compared; /* bytes that it reads */
+	uint64_t walked;   /* entries that it examines */
+};
+
+struct data_source {
+	char *const *dirs;    /* NULL-terminated */
+	const char *cgroup;   /* the path of the application's cgroup; NULL disables the tracking */
+	pid_t *(*pids)(void); /* returns the application's processes, 0-terminated, for free() */
+	void (*progress)(const struct data_stats *stats); /* called a few times a second during a pass */
+};
+
+enum data_pass {
+	DATA_PASS_ROUND,  /* a pre-copy iteration; the target then flushes its copy to disk */
+	DATA_PASS_FOLLOW, /* sends only tracked changes, so that it ends quickly when the freeze begins */
+	DATA_PASS_FROZEN, /* the application is frozen, but CRIU may still create links */
+	DATA_PASS_LAST,	  /* follows DATA_PASS_FROZEN; afterwards the copy is complete */
+};
+
+struct data_sender;
+
+/* Returns NULL after an error. The sender owns `stream`. */
+struct data_sender *data_sender_new(const struct data_source *source, int stream, char error[CKPT_ERROR_MAX]);
+void data_sender_free(struct data_sender *s);
+/* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
+#define DATA_COLLECT_MS 10
+void data_sender_collect(struct data_sender *s);
+int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
+/* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
+int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
+struct data_stats data_sender_stats(const struct data_sender *s);
+
+/* ---- target ---- */
+
+/* The fds are directories, which the receiver borrows. */
+struct data_target {
+	const char *name;
+	int copy;  /* empty at first */
+	int spare; /* empty, and on the same file system; holds entries in the middle of a rename */
+	int old;   /* an older copy that is only read, or -1 */
+};
+
+/* Applies the records of `stream`, and closes it. `complete` is called before the sender learns of success. */
+int data_receive(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
+		 char error[CKPT_ERROR_MAX]);
+/* Sends the message to the sender instead, and waits until the sender has closed the stream. */
+void data_refuse(int stream, const char *error);
+
+#endif

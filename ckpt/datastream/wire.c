@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Buffers the sender's records. Replies are read whenever the stream is written, so neither end can block the other. */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "ckpt/datastream/sender.h"
+
+static int broken(struct data_sender *s, const char *how)
+{
+	if (!*s->error)
+		snprintf(s->error, sizeof(s->error), "the stream of the data directories %s", how);
+	return -ECONNRESET;
+}
+
+static void on_need(struct dir *d, const struct record *h, const char *payload)
+{
+	uint64_t tag;
+
+	memcpy(&tag, payload, sizeof(tag));
+	index_for_each(l, &d->tree.by_handle, tag) {
+		tree_change_range(&d->tree, link_owner(l, struct node, by_handle), h->a, h->a + h->b);
+	}
+	d->sender->needed = true;
+}
+
+static int on_reply(struct data_sender *s, const struct record *h, const char *payload)
+{
+	if (h->type == RECORD_DONE && s->awaited) {
+		s->awaited--;
+	} else if (h->type == RECORD_OLD && h->dir < s->n) {
+		s->dirs[h->dir].has_old = true;
+	} else if (h->type == RECORD_NEED && h->dir < s->n && h->len == sizeof(uint64_t)) {
+		on_need(&s->dirs[h->dir], h, payload);
+	} else {
+		if (h->type == RECORD_ERROR)
+			snprintf(s->error, sizeof(s->error), "%.*s", (int)h->len, payload);
+		return broken(s, "has a malformed reply");
+	}
+	return 0;
+}
+
+static int read_replies(struct data_sender *s)
+{
+	const ssize_t n = recv(s->stream, s->in + s->in_len, sizeof(s->in) - s->in_len, MSG_DONTWAIT);
+	struct record h;
+	size_t at = 0;
+	int err = 0;
+
+	if (n <= 0)
+		return n < 0 && errno == EAGAIN ? 0 : broken(s, "was interrupted");
+	s->in_len += (size_t)n;
+	for (; !err && s->in_len - at >= sizeof(h); at += sizeof(h) + h.len) {
+		memcpy(&h, s->in + at, sizeof(h));
+		if (h.len > CKPT_ERROR_MAX)
+			return broken(s, "has a malformed reply");
+		if (s->in_len - at - sizeof(h) < h.len)
+			break;
+		err = on_reply(s, &h, s->in + at + sizeof(h));
+	}
+	s->in_len -= at;
+	memmove(s->in, s->in + at, s->in_len);
+	return err;
+}
+
+/* Writes the buffer, and waits for the confirmations that are due. */
+static int flush(struct data_sender *s)
+{
+	size_t done = 0;
+	int err = 0;
+
+	while (!err && (done < s->out_len || s->awaited)) {
+		struct pollfd p = {s->stream, (short)(POLLIN | (done < s->out_len ? POLLOUT : 0)), 0};
+		ssize_t n = 0;
+
+		poll(&p, 1, DATA_COLLECT_MS);
+		if (p.revents & ~POLLOUT)
+			err = read_replies(s);
+		if (!err && p.revents & POLLOUT)
+			n = send(s->stream, s->out + done, s->out_len - done, MSG_DONTWAIT | MSG_NOSIGNAL);
+		if (n < 0 && errno != EAGAIN)
+			err = read_replies(s) ?: broken(s, "was interrupted");
+		done += n > 0 ? (size_t)n : 0;
+		s->sent += n > 0 ? (size_t)n : 0;
+		send_tick(s);
+	}
+	s->out_len = 0;
+	return err;
+}
+
+/* Checksums are small, but the receiver should compute its own at the same time as the sender. */
+char *wire_space(struct data_sender *s)
+{
+	if (s->out_len >= RECORD_CHUNK / 16 && flush(s) < 0)
+		return NULL;
+	return s->out + s->out_len + sizeof(struct record);
+}
+
+void wire_add(struct data_sender *s, struct record head)
+{
+	memcpy(s->out + s->out_len, &head, sizeof(head));
+	s->out_len += sizeof(head) + head.len;
+	s->unconfirmed = true;
+}
+
+int wire_put(struct data_sender *s, struct record head, const void *payload)
+{
+	char *space = wire_space(s);
+
+	if (!space)
+		return -ECONNRESET;
+	if (head.len)
+		memcpy(space, payload, head.len);
+	wire_add(s, head);
+	return 0;
+}
+
+int wire_call(struct data_sender *s, struct record head, const void *payload)
+{
+	const int err = wire_put(s, head, payload);
+
+	s->awaited++;
+	s->unconfirmed = false;
+	return err ?: flush(s);
+}

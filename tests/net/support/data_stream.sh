@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: GPL-2.0
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # expanded on the nodes
+# Helpers for the tests of the stream of data directories, on top of data.sh. They migrate from n1 to n2.
+
+# While /run/shut exists on a node, its CRIU creates /run/waits instead of starting. On the source, that holds a
+# migration between pre-copy and the freeze. Call this before the cluster is formed.
+gate_criu()
+{
+	local node
+	for node in n1 n2; do
+		on $node sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
+			sed "s|REAL|${real:-criu}|" >criu; chmod 755 criu; echo "criu = /etc/netssi/criu" >>netd.conf' <<'X'
+#!/bin/sh
+while [ "$2" = swrk ] && [ -e /run/shut ]; do : >/run/waits; sleep 0.05; done
+exec REAL "$@"
+X
+		on $node sh -c 'cat >/var/tmp/changes.py' <"$TEST_TOP/tests/net/support/data_changes.py"
+		cluster netd $node stop
+		cluster netd $node start
+	done
+}
+
+# provide PLACE: /mnt/TYPE gets a file system of that type on both nodes.
+provide()
+{
+	local node
+	for node in n1 n2; do
+		on $node sh -ec 'mkdir -p $0; ! mountpoint -q $0 || exit 0
+			case $0 in
+			*/tmpfs) mount -t tmpfs -o size=100M none $0 ;;
+			*/ramfs) mount -t ramfs none $0 ;;
+			*/ext4) truncate -s 200M /var/tmp/ext4; mkfs.ext4 -q -b 4096 /var/tmp/ext4; mount -o loop /var/tmp/ext4 $0 ;;
+			esac' "$1"
+	done
+}
+
+apps=0
+printed() { on n1 netctl logs "$app" | has "$1"; }
+# worker NODE: print the PID of the node's end of the stream.
+worker() { on "$1" pgrep -n -x ssi-data; }
+# result JQ-CONDITION: the result of the last migration must meet the condition.
+result() { jq -e ".[0] | $1" "$TMP/result" >/dev/null || fail "not $1: $(cat "$TMP/result")"; }
+
+# begin_changing PLACE KIND [OPTION...]: start data_changes.py in a new directory $D, and migrate until the freeze is next.
+begin_changing()
+{
+	app=app$((++apps)) D=$1/$app/data
+	provide "$1"
+	on n1 sh -c "mkdir -p $D; rm -f /run/change /run/waits; touch /run/shut"
+	on n1 ssi-run --detach --name "$app" --data "$D" python3 /var/tmp/changes.py "$D" "$2"
+	wait_for "the program" 60 printed ready
+	sleep 1.1 # a walk trusts only the timestamps that are older than a second
+	on n1 netctl migrate "$app" n2 -j "${@:3}" >"$TMP/result" 2>&1 &
+	move=$!
+	wait_for "pre-copy" 120 on n1 test -e /run/waits
+}
+
+change()
+{
+	on n1 touch /run/change
+	wait_for "the changes" 60 printed changed
+	on n1 sh -c "echo written from outside | dd of=$D/foreign conv=notrunc status=none"
+}
+
+finish_changing()
+{
+	on n1 rm /run/shut
+	wait $move || fail "$(cat "$TMP/result")"
+	on n2 grep -qa 'written from outside' "$D/foreign"
+	stop "$app"
+}
+
+# migrate_tracked PLACE KIND: the freeze begins only when the sender has followed the last change.
+migrate_tracked()
+{
+	begin_changing "$@"
+	change
+	for mark in 1 2; do # the second mark is sent by a pass that began after all changes
+		on n1 mkdir "$D/mark$mark"
+		wait_for "the sender" 30 on n2 test -e "$D.netssi/copy/mark$mark"
+	done
+	finish_changing
+}
+
+migrate_changing()
+{
+	begin_changing "$@"
+	change
+	finish_changing
+}
+
+# refused_with REGEX: the migration must fail with this message, and leave nothing on the target.
+refused_with()
+{
+	on n1 rm /run/shut
+	assert_fails 1 wait $move
+	assert_match "$(cat "$TMP/result")" "$1"
+	wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
+	wait_for "the removal of the copy" 20 on n2 sh -c "! ls -d $D* 2>/dev/null"
+	stop "$app"
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Reports which ranges of which files the processes of a cgroup change (bpf/migrate/file_writes.bpf.c).
+ * While a tracer exists, every system call on the node is slightly slower.
+ */
+#ifndef SSI_FILE_WRITES_H
+#define SSI_FILE_WRITES_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "bpf/migrate/file_writes.h"
+
+struct write_tracer;
+typedef void file_write_fn(void *arg, const struct file_write *write);
+
+/* `cgroup` is the path of a directory. Returns NULL if the kernel lacks the means. */
+struct write_tracer *file_writes_open(const char *cgroup, file_write_fn *fn, void *arg);
+void file_writes_close(struct write_tracer *w);
+/* Calls `fn` for each new report. Returns the doubts that have arisen since the last call, as a bit mask. */
+unsigned int file_writes_read(struct write_tracer *w);
+/* Returns true if the calls of this process are known to be traced, even if it has exited. */
+bool file_writes_traces(const struct write_tracer *w, pid_t pid);
+
+#endif

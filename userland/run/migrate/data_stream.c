@@ -1,0 +1,358 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Runs the two ends of the stream of the data directories (ckpt/datastream/stream.h). Each is a worker that lives
+ * for one migration, beside the workers of the other requests.
+ *
+ * The sender is told {"do":"round","follow"?}, "frozen" and "last". The workers report {"round"}, {"event"},
+ * {"complete"} and {"error"}.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/prctl.h>
+
+#include "ckpt/datastream/stream.h"
+#include "ckpt/processes.h"
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/base/cgroup.h"
+#include "userland/run/migrate/migrate_int.h"
+
+enum transfer { TRANSFER_NONE, TRANSFER_RUNS, TRANSFER_COMPLETE, TRANSFER_FAILED };
+
+static struct {
+	enum transfer state;
+	struct worker worker;
+	char error[CKPT_ERROR_MAX];
+	unsigned int conn;		 /* of the netd that has started the sender */
+	struct supervisor_request round; /* awaits the sender's answer */
+	void (*then)(void);		 /* awaits the end of the transfer */
+} data;
+
+/* ---- code that runs in the workers ---- */
+
+static struct jsonline *supervisor;
+
+static void become_worker(struct jsonline *to)
+{
+	supervisor = to;
+	prctl(PR_SET_NAME, "ssi-data");
+}
+
+static void tell(json_t *line)
+{
+	jsonline_send(supervisor, line, NULL, 0);
+	json_decref(line);
+}
+
+static int tell_error(const char *error)
+{
+	tell(json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX)));
+	return -EIO;
+}
+
+static void tell_complete(void)
+{
+	tell(json_pack("{sb}", "complete", true));
+}
+
+/* An exit takes time, especially with the tracking, and the application is still frozen. */
+static int await_kill(void)
+{
+	return pause();
+}
+
+static json_t *progress_event(const struct data_stats *stats)
+{
+	return json_pack("{ss ss sI sI sI}", "kind", "progress", "what", "data", "bytes",
+			 (json_int_t)stats->sent, "of", (json_int_t)(stats->sent + stats->left), "changed",
+			 (json_int_t)stats->changed);
+}
+
+static void tell_progress(const struct data_stats *stats)
+{
+	tell(json_pack("{so}", "event", progress_event(stats)));
+}
+
+static pid_t *application_pids(void)
+{
+	return space_pids(&run.space);
+}
+
+struct sending {
+	struct data_sender *sender;
+	bool verify, follows, complete;
+	uint64_t reported; /* data_stats.sent in the last reply */
+	struct data_stats before_freeze;
+	char error[CKPT_ERROR_MAX];
+};
+
+static int send_round(struct sending *s)
+{
+	const int err = data_sender_pass(s->sender, DATA_PASS_ROUND, s->error);
+	const struct data_stats stats = data_sender_stats(s->sender);
+
+	if (err)
+		return err;
+	tell_progress(&stats);
+	tell(json_pack("{s{sI sI sI sI}}", "round", "bytes", (json_int_t)(stats.sent - s->reported), "left",
+		       (json_int_t)stats.left, "compared", (json_int_t)stats.compared, "walked",
+		       (json_int_t)stats.walked));
+	s->reported = stats.sent;
+	return 0;
+}
+
+static int send_last(struct sending *s)
+{
+	int err = data_sender_pass(s->sender, DATA_PASS_LAST, s->error);
+	const struct data_stats stats = data_sender_stats(s->sender);
+	const struct data_stats *before = &s->before_freeze;
+	json_t *event = progress_event(&stats);
+
+	json_object_update_new(event, json_pack("{sI sI sI sI}", "followed",
+						(json_int_t)(before->sent - s->reported), "frozen",
+						(json_int_t)(stats.sent - before->sent), "compared",
+						(json_int_t)(stats.summed - before->summed), "examined",
+						(json_int_t)(stats.examined - before->examined)));
+	tell(json_pack("{so}", "event", event));
+	err = err ?: data_sender_finish(s->sender, s->verify, s->error);
+	s->complete = !err;
+	return err;
+}
+
+static int obey(struct sending *s, json_t *command)
+{
+	const char *what = field_text(command, "do");
+
+	s->follows |= field_true(command, "follow");
+	if (!strcmp(what, "round"))
+		return send_round(s);
+	if (!strcmp(what, "last"))
+		return send_last(s);
+	s->follows = false;
+	s->before_freeze = data_sender_stats(s->sender);
+	return data_sender_pass(s->sender, DATA_PASS_FROZEN, s->error);
+}
+
+static int send_step(struct sending *s)
+{
+	json_t *command;
+	int err = jsonline_next(supervisor, &command);
+
+	if (err > 0) {
+		err = obey(s, command);
+		json_decref(command);
+	} else if (poll(&(struct pollfd){.fd = supervisor->fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
+		err = jsonline_fill(supervisor) > 0 ? 0 : -EPIPE;
+	} else if (s->follows) {
+		err = data_sender_pass(s->sender, DATA_PASS_FOLLOW, s->error);
+	} else {
+		data_sender_collect(s->sender);
+	}
+	return err;
+}
+
+static int send_worker(struct jsonline *to, json_t *order, int fd)
+{
+	char cgroup[PATH_MAX];
+	const struct data_source source = {run.opts.data, cgroup, application_pids, tell_progress};
+	struct sending s = {.verify = field_true(order, "verify")};
+	int err = 0;
+
+	become_worker(to);
+	snprintf(cgroup, sizeof(cgroup), "%s/%s", cgroup_mount(), run.space.cgroup);
+	s.sender = data_sender_new(&source, fd, s.error);
+	while (s.sender && !err && !s.complete)
+		err = send_step(&s);
+	if (!s.complete)
+		return tell_error(s.error);
+	tell_complete();
+	return await_kill();
+}
+
+static int open_target(struct data_target *t, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	const int copy = data_copy_make(dir), spare = copy < 0 ? copy : data_copy_make_spare(dir);
+
+	*t = (struct data_target){dir, copy, spare, data_copy_open_old(dir)};
+	if (spare < 0)
+		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s", dir,
+			 strerror(-spare));
+	return spare < 0 ? spare : 0;
+}
+
+static int receive_worker(struct jsonline *to, json_t *order, int fd)
+{
+	_free_ struct data_target *targets = must(calloc((size_t)run.opts.n_data, sizeof(*targets)));
+	char error[CKPT_ERROR_MAX] = "";
+	int err = 0;
+
+	become_worker(to);
+	for (int i = 0; !err && i < run.opts.n_data; i++)
+		err = open_target(&targets[i], run.opts.data[i], error);
+	if (err)
+		data_refuse(fd, error);
+	else
+		err = data_receive(targets, (unsigned int)run.opts.n_data, fd, tell_complete, error);
+	return err ? tell_error(error) : await_kill();
+}
+
+/* ---- code that runs in the supervisor ---- */
+
+void migrate_data_hurry(void)
+{
+	if (data.worker.busy)
+		sched_setscheduler(data.worker.pid, SCHED_RR, &(struct sched_param){CKPT_RT_PRIORITY});
+}
+
+static void answer_round(json_t *fields)
+{
+	const struct supervisor_request rq = data.round;
+
+	data.round = (struct supervisor_request){0};
+	if (fields)
+		supervisor_ok(rq, json_copy(fields));
+	else
+		supervisor_error(rq, "the application continues to run; try again", "%s",
+				 migrate_data_error());
+}
+
+static void end_transfer(enum transfer state, const char *error)
+{
+	void (*then)(void) = take_ptr(data.then);
+
+	data.state = state;
+	snprintf(data.error, sizeof(data.error), "%s", error);
+	answer_round(NULL);
+	if (then)
+		then();
+}
+
+static void on_message(json_t *message)
+{
+	if (json_object_get(message, "event"))
+		supervisor_event(json_incref(json_object_get(message, "event")));
+	else if (json_object_get(message, "round"))
+		answer_round(json_object_get(message, "round"));
+	else if (json_object_get(message, "error"))
+		end_transfer(TRANSFER_FAILED, field_text(message, "error"));
+	else
+		end_transfer(TRANSFER_COMPLETE, "");
+}
+
+static void on_exit_of_worker(void)
+{
+	if (data.state == TRANSFER_RUNS)
+		end_transfer(TRANSFER_FAILED, "the process that copies the data directories was killed");
+}
+
+/* Closes `fd`. */
+static void start_worker(struct supervisor_request rq, json_t *args, int fd,
+			 int (*fn)(struct jsonline *to, json_t *order, int fd))
+{
+	int err;
+
+	migrate_data_stop();
+	data.worker.on_message = on_message;
+	data.worker.ended = on_exit_of_worker;
+	data.conn = rq.conn;
+	err = worker_fork(&data.worker, fn, json_incref(args), fd);
+	data.state = err < 0 ? TRANSFER_NONE : TRANSFER_RUNS;
+	if (err < 0)
+		supervisor_error(rq, "try again", "%s", strerror(-err));
+	else
+		supervisor_ok(rq, NULL);
+}
+
+static bool fits(struct supervisor_request rq, bool state_fits, int fd)
+{
+	if (state_fits && fd >= 0 && migrate_data() && run.opts.n_data)
+		return true;
+	close_fd(&fd);
+	supervisor_error(rq, NULL, "the data directories cannot be streamed in the state %s",
+			 run_state_name(run.state));
+	return false;
+}
+
+void migrate_data_send(struct supervisor_request rq, json_t *args, int fd)
+{
+	if (fits(rq, run.state == RUN_RUNNING, fd))
+		start_worker(rq, args, fd, send_worker);
+}
+
+void migrate_data_round(struct supervisor_request rq, json_t *args, int fd)
+{
+	close_fd(&fd);
+	answer_round(NULL);
+	data.round = rq;
+	if (data.state != TRANSFER_RUNS)
+		answer_round(NULL);
+	else
+		worker_send(&data.worker,
+			    json_pack("{ss sb}", "do", "round", "follow", field_true(args, "follow")));
+}
+
+void migrate_data_recv(struct supervisor_request rq, json_t *args, int fd)
+{
+	const bool waits = (run.state == RUN_WAITING || run.state == RUN_MOVED) &&
+			   migration.dirs <= DIRS_STAGED;
+
+	if (!fits(rq, waits && app_prepare() == 0, fd))
+		return;
+	migration.before = run.state;
+	migration.dirs = DIRS_STAGED;
+	start_worker(rq, args, fd, receive_worker);
+}
+
+bool migrate_data_streams(void)
+{
+	return data.state != TRANSFER_NONE;
+}
+
+const char *migrate_data_error(void)
+{
+	if (data.state == TRANSFER_COMPLETE)
+		return "";
+	return *data.error ? data.error : "the transfer of the data directories was aborted";
+}
+
+void migrate_data_frozen(void)
+{
+	if (data.state != TRANSFER_RUNS)
+		return;
+	migrate_data_hurry();
+	worker_tell(&data.worker, "frozen");
+}
+
+void migrate_data_last(void)
+{
+	if (data.state == TRANSFER_RUNS)
+		worker_tell(&data.worker, "last");
+}
+
+void migrate_data_then(void (*then)(void))
+{
+	if (data.state == TRANSFER_RUNS)
+		data.then = then;
+	else
+		then();
+}
+
+/* The caller may remove the staging directories next, so a receiver that is at work must have exited. */
+void migrate_data_stop(void)
+{
+	if (data.state == TRANSFER_RUNS && migration.dirs == DIRS_STAGED)
+		worker_stop(&data.worker);
+	else
+		worker_dismiss(&data.worker);
+	data.then = NULL;
+	end_transfer(TRANSFER_NONE, "");
+}
+
+void migrate_data_requester_gone(unsigned int conn)
+{
+	if (data.conn == conn && run.state == RUN_RUNNING)
+		migrate_data_stop();
+}

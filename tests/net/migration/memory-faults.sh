@@ -1,0 +1,107 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 900
+# Verifies that a migration with the memory stream rolls back at each step, when the tracker or the target's CRIU is
+# killed, when it is cancelled, and when netd restarts. The program must continue unharmed and without any tracking.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/memory.sh"
+cluster_up 3
+on n1 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" \
+	"while [ -e /run/shut ]; do : >/run/at-gate; sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu
+	echo "criu = /etc/netssi/criu" >netd.conf'
+cluster netd n1 stop
+cluster netd n1 start
+cluster_vip
+on n1 netctl set lease_ms 30000
+tmpdir
+memory_begin memory "$(by_size 16 16 340)" --
+ask 'do' write fork
+
+slow_link() { on n1 tc qdisc replace dev eth0 root tbf rate "$1" burst 32k latency 50ms; }
+is_tracked() { on n1 sh -c 'for p in $(pgrep changing-memory); do cat /proc/$p/smaps; done 2>/dev/null' | has '^VmFlags.* uw'; }
+is_frozen() { on n1 sh -c 'grep -q "^State:.t" /proc/$(pgrep -o changing-memory)/status'; }
+is_clean() { no_tracker n1 && ! is_tracked && ! on n2 pgrep 'criu|ssi-run' >/dev/null && same_value n3 moves length 0; }
+
+# Start a migration, and keep it at a step.
+migrate_until()
+{
+	[ "$1" != pre-copy ] || slow_link 4mbit
+	[ "$1" = pre-copy ] || on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
+	on n3 netctl migrate memory n2 >"$TMP/out" 2>&1 &
+	migration=$!
+	wait_for "the tracking" 60 is_tracked
+	[ "$1" != pre-copy ] || return 0
+	wait_for "the end of pre-copy" 120 on n1 test -e /run/at-gate
+	case $1 in
+	plan)
+		on n1 pkill -STOP ssi-tracker
+		on n1 rm /run/shut
+		wait_for "the freeze" 60 is_frozen
+		;;
+	last-round)
+		slow_link 8mbit # the program changes its memory faster
+		on n1 rm /run/shut
+		wait_for "the plan" 60 on n1 test -e /run/netssi/images/memory/memory-plan
+		;;
+	esac
+}
+
+rolls_back()
+{
+	on n1 sh -c 'rm -f /run/shut; tc qdisc del dev eth0 root 2>/dev/null; :'
+	wait "$migration" && fail "the migration succeeded"
+	assert_match "$(cat "$TMP/out")" "$1" "the error"
+	wait_for "nothing is left" 60 is_clean
+	assert_eq "$(get n3 apps '.[0] | "\(.node) \(.state)"')" "n1 running"
+	intact
+}
+
+for at in pre-copy ready plan last-round; do
+	# A stopped tracker would keep a fork() waiting, and CRIU with it.
+	[ $at != plan ] || ask 'do' write
+	step "$at: the tracker is killed"
+	migrate_until $at
+	on n1 pkill -KILL ssi-tracker
+	rolls_back "the memory tracker was killed"
+
+	step "$at: the target's CRIU is killed"
+	migrate_until $at
+	on n2 pkill -KILL criu
+	on n1 pkill -CONT ssi-tracker || :
+	rolls_back "the target node closed the memory stream"
+
+	step "$at: the migration is cancelled"
+	migrate_until $at
+	on n3 netctl cancel memory >/dev/null &
+	wait_get n3 moves '[.[] | select(.step != "aborted")] | length' 0 60
+	rolls_back cancel
+done
+
+for node in n1 n2; do
+	step "pre-copy: netd restarts on $node"
+	migrate_until pre-copy
+	restart_netd $node
+	rolls_back .
+done
+
+step "the verification finds a wrong page"
+ask 'do' nothing
+migrate_until ready
+on n2 python3 - <<'END'
+import subprocess
+pid = subprocess.check_output(["pgrep", "-n", "criu"], text=True).strip()
+for line in open(f"/proc/{pid}/smaps"):
+    if line[0] in "0123456789abcdef" and "-" in line:
+        start, end = (int(n, 16) for n in line.split()[0].split("-"))
+    elif line.startswith("VmFlags") and " dc" in line and end - start > 8 << 20:
+        with open(f"/proc/{pid}/mem", "r+b", buffering=0) as memory:
+            memory.seek((start + end) // 2)
+            memory.write(b"wrong")
+END
+rolls_back "on the target node, page [0-9]+ of a private mapping differs from the source"
+
+step "the next migration succeeds"
+ask 'do' write
+migrate
+streamed

@@ -15,6 +15,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "ckpt/images/images.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
@@ -28,12 +29,15 @@ void data_archive(char *out, size_t size, const char *images, int i)
 	snprintf(out, size, "%s/data-%d.tar", images, i);
 }
 
-static int pack(const char *archive, const char *dir, const char *images, char error[CKPT_ERROR_MAX])
+/* `omitted` is as for data_tar_create_except(), or -1. */
+static int pack(const char *archive, const char *dir, int omitted, const char *images,
+		char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
 	struct data_tar t = {.dir = fd, .frozen = true};
 
-	if (fd >= 0 && data_tar_create(&t, archive, NULL) == 0)
+	if (fd >= 0 && (omitted < 0 ? data_tar_create(&t, archive, NULL)
+				    : data_tar_create_except(&t, archive, omitted)) == 0)
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %s; check the free space in %s", dir,
 		 fd < 0 ? strerror(-fd) : t.why, images);
@@ -57,7 +61,7 @@ int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_
 
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
 		data_archive(archive, sizeof(archive), images, i);
-		err = pack(archive, dirs[i], images, error) ?: pack_space(images, i, dirs[i], error);
+		err = pack(archive, dirs[i], -1, images, error) ?: pack_space(images, i, dirs[i], error);
 	}
 	return err;
 }
@@ -193,12 +197,15 @@ static bool is_empty(const char *path)
 
 int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
 {
+	_close_ int omitted = -1;
 	char archive[PATH_MAX];
 
 	if (is_empty(CKPT_SHM))
 		return 0;
+	snprintf(archive, sizeof(archive), "%s/" CKPT_SHM_OMITTED, images);
+	omitted = open(archive, O_RDONLY | O_CLOEXEC);
 	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
-	return pack(archive, CKPT_SHM, images, error);
+	return pack(archive, CKPT_SHM, omitted, images, error);
 }
 
 int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])

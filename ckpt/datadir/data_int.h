@@ -33,6 +33,8 @@ struct data_tar {
 };
 /* `names` is a file of NUL-terminated names, or NULL to archive everything. Returns 0 or -errno. */
 int data_tar_create(struct data_tar *t, const char *archive, const char *names);
+/* Archives everything but the files that `omitted` lists as lines "./NAME". */
+int data_tar_create_except(struct data_tar *t, const char *archive, int omitted);
 /* Writes an archive without members, and runs no tar. Returns 0 or -errno. */
 int data_tar_create_empty(const char *archive);
 /* Returns true if tar can parse every member of the archive. This reads only the headers. */

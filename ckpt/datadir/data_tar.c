@@ -198,19 +198,35 @@ static int run(char *const argv[], struct data_tar *t, int in, int out)
 
 /* ---- creating and extracting ---- */
 
+static int create(struct data_tar *t, char *const argv[], int in, const char *archive)
+{
+	_close_ int out = open(archive, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	if (out >= 0)
+		return run(argv, t, in, out);
+	snprintf(t->why, sizeof(t->why), "%s", strerror(errno));
+	return -errno;
+}
+
 int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 {
 	char *const all[] = {CREATE, ".", NULL};
 	char *const some[] = {CREATE,		"--null",	  "--verbatim-files-from",
 			      "--no-recursion", "--files-from=-", NULL};
 	_close_ int in = names ? open(names, O_RDONLY | O_CLOEXEC) : -1;
-	_close_ int out = open(archive, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-	if (out < 0 || (names && in < 0)) {
+	if (names && in < 0) {
 		snprintf(t->why, sizeof(t->why), "%s", strerror(errno));
 		return -errno;
 	}
-	return run(names ? some : all, t, in, out);
+	return create(t, names ? some : all, in, archive);
+}
+
+int data_tar_create_except(struct data_tar *t, const char *archive, int omitted)
+{
+	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", NULL};
+
+	return create(t, argv, omitted, archive);
 }
 
 int data_tar_create_empty(const char *archive)

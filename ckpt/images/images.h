@@ -17,6 +17,7 @@
 #define CKPT_FIRST	   "inventory.img" /* the first image that a restore opens */
 #define CKPT_FIRST_PENDING "first"	   /* its temporary name until CRIU is ready to read it */
 #define CKPT_FASTPATH	   "fastpath.img"  /* TCP connections that were hidden from CRIU */
+#define CKPT_SHM_OMITTED   "shm-omitted"   /* the files in /dev/shm that the memory stream carries */
 
 /* Creates an empty directory and any missing parents. Returns 0 or -errno. */
 int ckpt_dir_make(const char *dir);

@@ -54,7 +54,7 @@ static bool range_fits(const struct plan_entry *r, const struct plan_entry *proc
 {
 	const uint64_t len = r->range.end - r->range.start;
 
-	return process && area->base && r->range.start < r->range.end &&
+	return process && area->base && !area->segment && r->range.start < r->range.end &&
 	       process->process.carrier_size > MEMORY_HUGE &&
 	       lies_within(r->range.offset, len, area->pages * MEMORY_PAGE) &&
 	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);

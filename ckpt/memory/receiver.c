@@ -3,7 +3,6 @@
 #include "ckpt/memory/receiver.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/mman.h>
 #include <poll.h>
 #include <sched.h>
@@ -21,7 +20,7 @@
 #define DRAIN_MS    2000
 
 struct receiver {
-	int stream;
+	int stream, posix_dir;
 	struct memory_frame frame;
 	struct received_area *area; /* the one that the frame names */
 	struct memory_reply reply;
@@ -30,6 +29,7 @@ struct receiver {
 		uint32_t number[MEMORY_BATCH];
 		page_hash_t hash[MEMORY_BATCH];
 		struct memory_segment segment;
+		struct memory_link link;
 		struct page_key key;
 		char byte[MEMORY_BATCH * sizeof(uint32_t) + BATCH_BYTES];
 	} payload;
@@ -80,11 +80,10 @@ static int transfer(struct receiver *r, void *data, size_t len, short direction)
 
 void received_area_free(struct received_area *area)
 {
-	if (area->base)
-		munmap(area->base, area->pages * MEMORY_PAGE);
 	if (area->segment)
-		close_fd(&area->file);
-	free(area->segment);
+		received_segment_remove(area);
+	else if (area->base)
+		munmap(area->base, area->pages * MEMORY_PAGE);
 	*area = (struct received_area){0};
 }
 
@@ -107,18 +106,24 @@ static int create_private(struct receiver *r)
 	return madvise(base, size, MADV_DONTFORK) < 0 ? cannot_store(r) : 0;
 }
 
+static int segment_result(struct receiver *r, int err)
+{
+	errno = -err;
+	return !err ? 0 : err == -EPROTO ? malformed(r) : cannot_store(r);
+}
+
 static int create_shared(struct receiver *r)
 {
-	const struct memory_segment *segment = &r->payload.segment;
-
-	if (r->frame.len != sizeof(*segment) || !segment->size ||
-	    segment->size > MEMORY_AREA_PAGES * MEMORY_PAGE ||
-	    !memchr(segment->name, 0, sizeof(segment->name)))
+	if (r->frame.len != sizeof(r->payload.segment))
 		return malformed(r);
-	r->area->segment = memcpy(must(malloc(sizeof(*segment))), segment, sizeof(*segment));
-	r->area->pages = (uint32_t)((segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
-	r->area->file = memfd_create(segment->name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
-	return r->area->file < 0 || ftruncate(r->area->file, (off_t)segment->size) < 0 ? cannot_store(r) : 0;
+	return segment_result(r, received_segment_create(r->area, &r->payload.segment, r->posix_dir));
+}
+
+static int link_segment(struct receiver *r)
+{
+	if (r->frame.len != sizeof(r->payload.link))
+		return malformed(r);
+	return segment_result(r, received_segment_link(r->area, &r->payload.link, r->posix_dir));
 }
 
 /* ---- contents ---- */
@@ -167,11 +172,10 @@ static int store_pages(struct receiver *r)
 static int free_pages(struct receiver *r)
 {
 	const uint64_t at = r->frame.first * MEMORY_PAGE, len = r->frame.count * MEMORY_PAGE;
-	int result = r->area->base ? madvise(r->area->base + at, len, MADV_DONTNEED)
-				   : fallocate(r->area->file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-					       (off_t)at, (off_t)len);
 
-	return result < 0 ? cannot_store(r) : 0;
+	if (r->area->segment)
+		return malformed(r);
+	return madvise(r->area->base + at, len, MADV_DONTNEED) < 0 ? cannot_store(r) : 0;
 }
 
 /*
@@ -182,7 +186,7 @@ static int collapse(struct receiver *r)
 {
 	char *at;
 
-	if (!r->area->base || r->frame.first % MEMORY_HUGE_PAGES || r->frame.count != MEMORY_HUGE_PAGES)
+	if (r->area->segment || r->frame.first % MEMORY_HUGE_PAGES || r->frame.count != MEMORY_HUGE_PAGES)
 		return malformed(r);
 	at = r->area->base + r->frame.first * MEMORY_PAGE;
 	madvise(at, MEMORY_PAGE, MADV_POPULATE_WRITE);
@@ -206,7 +210,7 @@ static int verify_page(struct receiver *r, uint32_t number, page_hash_t expected
 	return fail(r, -EBADMSG,
 		    "page %u of a %s mapping differs from the source; please report this bug, and run "
 		    "`netctl set memory criu`",
-		    number, r->area->base ? "private" : "shared");
+		    number, r->area->segment ? "shared" : "private");
 }
 
 static int verify(struct receiver *r)
@@ -226,7 +230,7 @@ static int verify_zero(struct receiver *r)
 	unsigned char *resident = (unsigned char *)r->pages;
 	int err = 0;
 
-	if (!r->area->base || r->frame.count > MEMORY_RUN)
+	if (r->area->segment || r->frame.count > MEMORY_RUN)
 		return malformed(r);
 	if (mincore(r->area->base + r->frame.first * MEMORY_PAGE, r->frame.count * MEMORY_PAGE, resident) < 0)
 		return cannot_store(r);
@@ -249,6 +253,8 @@ static int apply_to_area(struct receiver *r)
 		return store_pages(r);
 	case MEMORY_ZERO:
 		return free_pages(r);
+	case MEMORY_LINK:
+		return link_segment(r);
 	case MEMORY_COLLAPSE:
 		return collapse(r);
 	case MEMORY_VERIFY:
@@ -292,12 +298,13 @@ static void report_error(struct receiver *r)
 		;
 }
 
-int memory_receive(int stream, struct received_area areas[MEMORY_AREAS])
+int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS])
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
 	int err = 0;
 
 	r->stream = stream;
+	r->posix_dir = posix_dir;
 	while (!err && r->frame.type != MEMORY_END) {
 		err = transfer(r, &r->frame, sizeof(r->frame), POLLIN);
 		if (!err && (r->frame.area >= MEMORY_AREAS || r->frame.len > sizeof(r->payload)))

@@ -6,20 +6,32 @@
 #ifndef SSI_CKPT_MEMORY_RECEIVER_H
 #define SSI_CKPT_MEMORY_RECEIVER_H
 
+#include <stdbool.h>
+
 #include "ckpt/memory/stream.h"
 
 struct received_area {
-	uint32_t pages;			/* 0 if the area does not exist */
-	char *base;			/* private: a mapping that children do not inherit */
-	int file;			/* shared: a memfd that allows seals */
+	uint32_t pages; /* 0 if the area does not exist */
+	char *base;	/* a private mapping that children do not inherit, one of hugetlbfs, or NULL */
+	int file;	/* shared: its file; a memfd allows seals */
 	struct memory_segment *segment; /* NULL if the area is private */
 };
 
 /*
  * Fills `areas`, which must be zeroed, until the end of the stream. Returns 0, or -errno after it has sent the
- * reason to the source.
+ * reason to the source. `posix_dir` is the application's /dev/shm. System V segments are created in the
+ * caller's IPC namespace.
  */
-int memory_receive(int stream, struct received_area areas[MEMORY_AREAS]);
+int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS]);
 void received_area_free(struct received_area *area);
+
+/* received_segment.c. The first two return 0 or -errno, which is -EPROTO for an invalid request. */
+int received_segment_create(struct received_area *area, const struct memory_segment *s, int posix_dir);
+int received_segment_link(const struct received_area *area, const struct memory_link *link, int posix_dir);
+/* Releases the file and the mapping. A segment that has a name or an ID continues to exist. */
+void received_segment_close(struct received_area *area);
+void received_segment_remove(struct received_area *area);
+/* Sets the ID of the next System V segment; -1 lets the kernel choose. Returns the previous value. */
+int sysv_take_next_id(int replacement);
 
 #endif

@@ -267,6 +267,12 @@ void area_drop(struct area *a)
 	free(a);
 }
 
+void area_link(const struct area *a, const struct memory_link *link)
+{
+	put_frame(MEMORY_LINK, a, 0, 0, sizeof(*link));
+	put(link, sizeof(*link));
+}
+
 void area_mark(struct area *a, uint32_t first, uint32_t end)
 {
 	for (uint32_t i = first; i < end && i < a->pages; i++)

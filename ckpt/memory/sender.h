@@ -45,6 +45,7 @@ int sender_error(const char **text);
 struct area *area_new_private(pid_t pid, uint64_t start, uint64_t end);
 struct area *area_new_shared(int file, const struct memory_segment *segment);
 void area_drop(struct area *a);
+void area_link(const struct area *a, const struct memory_link *link);
 
 static inline uint32_t area_page(const struct area *a, uint64_t address)
 {

@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Tracks large shared memory segments: anonymous ones and memfds. The changed pages of a segment are those that
+ * Tracks large shared memory segments. The changed pages of a segment are those that
  * any process has written through its mapping, here called a view.
  *
  * The page tables are the only evidence of a write. A process takes that evidence with it when it exits, calls
  * exec or unmaps a view, and a new child has no tracking yet. Each of these events therefore causes a comparison
- * of all pages. A memfd can also be written through its descriptor, so it is compared in every round.
+ * of all pages. Only anonymous segments are tracked like this. The others can also be written through a descriptor
+ * or a short-lived mapping, so they are compared in every round.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 
+#include "ckpt/images/images.h"
 #include "ckpt/memory/protect.h"
+#include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
 #include "ckpt/memory/view_events.h"
@@ -23,18 +22,14 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define SEGMENT_MIN_BYTES (2ULL << 20)
-#define SEGMENTS_MAX	  256 /* the target's CRIU needs an fd for each */
-#define VIEWS_MAX	  128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
-#define LISTINGS_MAX	  8
-#define ANONYMOUS	  "/dev/zero" /* CRIU restores anonymous memory as a memfd with this name */
-#define MEMFD_PREFIX	  "/memfd:"
-#define DELETED		  " (deleted)"
+#define SEGMENTS_MAX 256 /* the target's CRIU needs an fd for each */
+#define VIEWS_MAX    128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
+#define LISTINGS_MAX 8
 
 struct segment {
 	struct segment *next;
 	struct area *area;
-	struct stat st;
+	struct segment_file file;
 	bool tracked; /* otherwise it is compared in every round */
 	bool guarded; /* it has guard pages, which only CRIU can restore */
 	unsigned int views;
@@ -65,85 +60,43 @@ static struct {
 
 /* ---- segments ---- */
 
-/* The device excludes hugetlbfs and files that have a similar name. */
-static dev_t segment_device(void)
-{
-	static struct stat st;
-	_close_ int fd = st.st_dev ? -1 : memfd_create("", MFD_CLOEXEC);
-
-	if (fd >= 0)
-		fstat(fd, &st);
-	return st.st_dev;
-}
-
-/* Returns the name of the segment's memfd, followed by DELETED, or NULL for other mappings. */
-static const char *segment_name(const struct procfs_map *map)
-{
-	if (map->perms[3] != 's' || makedev(map->device >> 20, map->device & 0xfffff) != segment_device() ||
-	    strlen(map->path) < strlen(MEMFD_PREFIX DELETED))
-		return NULL;
-	if (strncmp(map->path, MEMFD_PREFIX, strlen(MEMFD_PREFIX)) == 0)
-		return map->path + strlen(MEMFD_PREFIX);
-	return strcmp(map->path, ANONYMOUS DELETED) == 0 ? map->path : NULL;
-}
-
-/* Returns an fd if the mapping belongs to a segment with enough data, and otherwise -1. */
-static int open_segment(pid_t pid, const struct procfs_map *map, struct stat *st)
-{
-	_close_ int fd = -1;
-	char path[96];
-
-	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	if (fd < 0 || fstat(fd, st) < 0 || st->st_dev != segment_device() || st->st_ino != map->inode ||
-	    (uint64_t)st->st_blocks * 512 < SEGMENT_MIN_BYTES)
-		return -1;
-	return take_fd(fd);
-}
-
+/* A process may not have touched its segments since it was restored, so its RSS says nothing. */
 uint64_t shared_eligible_bytes(const pid_t *pids)
 {
 	uint64_t largest = 0;
 
 	for (; *pids; pids++) {
-		_procfs_ struct procfs maps = {0};
+		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
+		struct segment_file file;
 		struct procfs_map map;
 		uint64_t bytes = 0;
-		struct stat st;
 
-		if ((uint64_t)procfs_status(*pids, "RssShmem", 0, 0) == 0)
-			continue;
-		maps = procfs_open(*pids, "maps");
 		while (procfs_next_map(&maps, &map)) {
-			_close_ int fd = segment_name(&map) ? open_segment(*pids, &map, &st) : -1;
-
-			bytes += fd < 0 ? 0 : (uint64_t)st.st_blocks * 512;
+			if (!segment_open(&file, *pids, &map))
+				continue;
+			bytes += (uint64_t)file.st.st_blocks * S_BLKSIZE;
+			segment_close(&file);
 		}
 		largest = bytes > largest ? bytes : largest;
 	}
 	return largest;
 }
 
-static struct segment *new_segment(pid_t pid, const struct procfs_map *map, const char *name)
+static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 {
 	struct segment fresh = {.next = segments};
-	struct memory_segment description = {0};
-	_close_ int fd = open_segment(pid, map, &fresh.st);
 	unsigned int n = 0;
 
 	each_segment(s)
 		n++;
-	if (fd < 0 || n == SEGMENTS_MAX)
+	if (n == SEGMENTS_MAX || !segment_open(&fresh.file, pid, map))
 		return NULL;
-	description.size = (uint64_t)fresh.st.st_size;
-	description.inode = fresh.st.st_ino;
-	snprintf(description.name, sizeof(description.name), "%.*s", (int)(strlen(name) - strlen(DELETED)),
-		 name);
-	fresh.tracked = strcmp(description.name, ANONYMOUS) == 0;
-	fresh.area = description.size ? area_new_shared(fd, &description) : NULL;
-	if (!fresh.area)
+	fresh.tracked = segment_is_anonymous(&fresh.file);
+	fresh.area = area_new_shared(fresh.file.fd, &fresh.file.description);
+	if (!fresh.area) {
+		segment_close(&fresh.file);
 		return NULL;
-	take_fd(fd);
+	}
 	view_events_raise(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
@@ -156,17 +109,15 @@ static void drop_segments(bool (*is_obsolete)(const struct segment *s))
 			continue;
 		}
 		*link = s->next;
-		close(s->area->file);
+		segment_close(&s->file);
 		area_drop(s->area);
 		free(s);
 	}
 }
 
-static bool is_resized(const struct segment *s)
+static bool is_outdated(const struct segment *s)
 {
-	struct stat st;
-
-	return fstat(s->area->file, &st) < 0 || st.st_size != s->st.st_size;
+	return segment_is_outdated(&s->file);
 }
 
 static bool is_unmapped(const struct segment *s)
@@ -176,7 +127,7 @@ static bool is_unmapped(const struct segment *s)
 
 static bool is_left_to_criu(const struct segment *s)
 {
-	return s->guarded || is_resized(s);
+	return s->guarded || is_outdated(s);
 }
 
 /* Marks the pages that hold data on either node. */
@@ -203,13 +154,14 @@ static bool list_views_of(pid_t pid, bool may_add)
 	struct procfs_map map;
 
 	while (procfs_next_map(&maps, &map)) {
-		const char *name = segment_name(&map);
-		struct segment *s = name ? segments : NULL;
+		struct segment *s = segments;
 
-		while (s && s->st.st_ino != map.inode)
+		if (!segment_kind_of(&map))
+			continue;
+		while (s && !segment_is_mapped_by(&s->file, &map))
 			s = s->next;
-		if (!s && name && may_add)
-			s = new_segment(pid, &map, name);
+		if (!s && may_add)
+			s = new_segment(pid, &map);
 		if (!s || tracker_borrows_memory(pid))
 			continue;
 		s->views++;
@@ -375,7 +327,7 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 	if (!segments && stage != STAGE_ATTACHES)
 		return 0;
 	if (stage < STAGE_FROZEN)
-		drop_segments(is_resized);
+		drop_segments(is_outdated);
 	unseen = update_views(hooks, stage);
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_unmapped);
@@ -411,7 +363,7 @@ uint64_t shared_bytes(void)
 	uint64_t bytes = 0;
 
 	each_segment(s)
-		bytes += s->guarded ? 0 : (uint64_t)s->st.st_size;
+		bytes += s->guarded ? 0 : s->file.description.size;
 	return bytes;
 }
 
@@ -421,7 +373,32 @@ void shared_plan(struct plan *plan)
 	each_segment(s)
 		plan_add(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
 						    .area = s->area->id,
-						    .segment = {s->st.st_dev, s->st.st_ino}});
+						    .segment = {s->file.st.st_dev, s->file.st.st_ino}});
+}
+
+void shared_omit_files(int images)
+{
+	_close_ int list = -1;
+
+	each_segment(s) {
+		if (s->file.description.kind != SEGMENT_POSIX)
+			continue;
+		if (list < 0)
+			list = openat(images, CKPT_SHM_OMITTED, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+				      0600);
+		if (dprintf(list, "./%s\n", s->file.description.name) < 0)
+			sender_fail(-ENOSPC, "cannot write to the image directory: %s", strerror(errno));
+	}
+}
+
+void shared_name_files(void)
+{
+	each_segment(s) {
+		const struct memory_link link = segment_link(&s->file);
+
+		if (s->file.description.kind == SEGMENT_POSIX)
+			area_link(s->area, &link);
+	}
 }
 
 void shared_verify(void)

@@ -26,7 +26,7 @@ enum memory_frame_type {
 	MEMORY_DROP,	    /* removes an area */
 	/* The payload has `count` page numbers of 32 bits, and then the pages, compressed if they are shorter. */
 	MEMORY_PAGES,
-	MEMORY_ZERO,	    /* frees `count` pages from `first` */
+	MEMORY_ZERO,	    /* frees `count` private pages from `first` */
 	MEMORY_COLLAPSE,    /* the huge page at `first` is about to be filled */
 	MEMORY_KEY,	    /* the payload is the struct page_key for the following hashes */
 	MEMORY_VERIFY,	    /* the payload has the hashes of `count` pages from `first` */
@@ -34,6 +34,7 @@ enum memory_frame_type {
 	MEMORY_URGENT,	    /* the freeze is near, so the receiver raises its priority */
 	MEMORY_SYNC,
 	MEMORY_END,
+	MEMORY_LINK, /* gives a file in /dev/shm its name; the payload is a struct memory_link */
 };
 
 struct memory_frame {
@@ -41,10 +42,24 @@ struct memory_frame {
 	uint32_t len; /* of the payload */
 };
 
+enum segment_kind {
+	SEGMENT_MEMFD = 1, /* includes anonymous memory */
+	SEGMENT_POSIX,	   /* a file in /dev/shm */
+	SEGMENT_SYSV,
+};
+
 struct memory_segment {
 	uint64_t size;	/* in bytes */
-	uint64_t inode; /* on the source; CRIU's images identify the segment by it */
-	char name[256]; /* of the memfd */
+	uint64_t inode; /* on the source; CRIU's images identify a memfd by it, and it is the System V ID */
+	uint32_t kind;
+	uint32_t huge_shift; /* log2 of the page size of hugetlbfs, or 0 */
+	int32_t key;	     /* System V */
+	char name[260];	     /* of the memfd or the file */
+};
+
+struct memory_link {
+	int64_t mtime_s;
+	uint32_t mtime_ns, uid, gid, mode;
 };
 
 struct memory_reply {

@@ -11,6 +11,7 @@
 
 #include "ckpt/events/events.h"
 #include "ckpt/memory/protect.h"
+#include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
 #include "userland/lib/kernel/procfs.h"
@@ -47,21 +48,38 @@ static void resident_bytes(const pid_t *pids, uint64_t *anonymous, uint64_t *sha
 	}
 }
 
-bool tracker_pays(const pid_t *pids, bool has_alternative)
+static uint64_t excess(uint64_t bytes, uint64_t over)
 {
-	uint64_t anonymous, shared, eligible;
+	return bytes > over ? bytes - over : 0;
+}
 
-	resident_bytes(pids, &anonymous, &shared);
-	if (anonymous + shared < WORTHWHILE_BYTES || !protect_works() || task_readers_load(NULL) < 0)
-		return false;
-	eligible = shared_eligible_bytes(pids);
-	for (const pid_t *p = pids; *p; p++) {
-		const uint64_t own = status_bytes(*p, "RssAnon");
+static uint64_t eligible_anonymous(const pid_t *pids, uint64_t anonymous)
+{
+	uint64_t eligible = 0;
+
+	for (; *pids; pids++) {
+		const uint64_t own = status_bytes(*pids, "RssAnon");
 
 		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
-		eligible += private_eligible_bytes(*p, anonymous - own > own / 4);
+		eligible += private_eligible_bytes(*pids, excess(anonymous, own) > own / 4);
 	}
-	return eligible >= WORTHWHILE_BYTES && (!has_alternative || eligible >= anonymous / 2);
+	return eligible;
+}
+
+bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint64_t *untracked)
+{
+	uint64_t anonymous, shared, in_segments, in_private;
+
+	segment_use_ipc_of(ipc_init);
+	resident_bytes(pids, &anonymous, &shared);
+	in_segments = shared_eligible_bytes(pids);
+	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
+	if (anonymous + in_segments < WORTHWHILE_BYTES || !protect_works() || task_readers_load(NULL) < 0)
+		return false;
+	in_private = eligible_anonymous(pids, anonymous);
+	*untracked = excess(anonymous, in_private) + excess(shared, in_segments);
+	return in_private + in_segments >= WORTHWHILE_BYTES &&
+	       (!has_alternative || in_private + in_segments >= anonymous / 2);
 }
 
 bool tracker_borrows_memory(pid_t pid)
@@ -76,7 +94,7 @@ static bool interrupted(int wait_ms)
 	return poll(&(struct pollfd){.fd = interrupter, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
-void tracker_start(int stream, const struct tracker_hooks *caller)
+void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *caller)
 {
 	static struct sender_hooks for_sender = {.interrupted = interrupted};
 	struct rlimit files;
@@ -87,6 +105,7 @@ void tracker_start(int stream, const struct tracker_hooks *caller)
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
 	ckpt_events_before_round(); /* inject.c continues the calls that it interrupts */
+	segment_use_ipc_of(ipc_init);
 	sender_start(stream, &for_sender);
 }
 
@@ -122,11 +141,6 @@ static int result(char error[CKPT_ERROR_MAX])
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "%s", text);
 	return err;
-}
-
-static uint64_t excess(uint64_t bytes, uint64_t over)
-{
-	return bytes > over ? bytes - over : 0;
 }
 
 int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
@@ -190,6 +204,7 @@ static void write_plan(const char *images)
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
 	shared_plan(&plan);
+	shared_omit_files(dir);
 	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
 	if (err)
 		sender_fail(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images, strerror(-err));
@@ -213,6 +228,7 @@ static void after_dump(bool verify)
 {
 	private_collect(NULL, STAGE_DUMPED);
 	private_send(STAGE_DUMPED, false);
+	shared_name_files();
 	if (verify) {
 		private_verify();
 		shared_verify();

@@ -24,9 +24,10 @@
 
 /*
  * Returns true if this node can track writes and the application gains from it. `has_alternative` means that
- * CRIU can pre-copy the memory instead.
+ * CRIU can pre-copy the memory instead. `untracked` receives the bytes that would be left to CRIU. `ipc_init` is as
+ * for segment_use_ipc_of().
  */
-bool tracker_pays(const pid_t *pids, bool has_alternative);
+bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint64_t *untracked);
 
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
 
@@ -42,7 +43,7 @@ struct tracker_round {
 	uint64_t untracked; /* the memory that is left to CRIU */
 };
 
-void tracker_start(int stream, const struct tracker_hooks *hooks);
+void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *hooks);
 int tracker_round(struct tracker_round *result, char error[CKPT_ERROR_MAX]);
 /*
  * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the

@@ -51,6 +51,9 @@ void shared_send(bool keep);
 void shared_plan(struct plan *plan);
 void shared_verify(void);
 uint64_t shared_bytes(void);
+/* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
+void shared_omit_files(int images);
+void shared_name_files(void);
 uint64_t shared_eligible_bytes(const pid_t *pids);
 
 #endif

@@ -15,4 +15,13 @@ void memory_opened(const char *path);
 /* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
 int memory_place(int images, char error[CKPT_ERROR_MAX]);
 
+/* memory_segments.c, for memory_place.c. segments_keep() borrows its arguments. */
+struct plan;
+struct received_area;
+void segments_keep(const struct plan *plan, struct received_area *areas);
+void segments_opened(const char *path);
+/* Returns true if the application must get CRIU's IPC namespace, because segments are waiting there. */
+bool segments_need_own_ipc(void);
+int segments_check(int images, char error[CKPT_ERROR_MAX]);
+
 #endif

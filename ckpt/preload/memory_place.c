@@ -3,14 +3,13 @@
  * Preloaded into CRIU during a restore, to receive the memory stream and to give its pages to the restored
  * processes without copying them. See ckpt/memory/plan.h.
  *
- * A shared segment replaces the memfd that CRIU creates for it. A private area is inherited along the forks that
- * lead to its process. That process moves it into the carrier's part of CRIU's region. When the restorer has
- * finished, remote calls move each range over the empty mapping that CRIU has created.
+ * A private area is inherited along the forks that lead to its process. That process moves it into the carrier's
+ * part of CRIU's region. When the restorer has finished, remote calls move each range over the empty mapping that
+ * CRIU has created. memory_segments.c handles the shared areas.
  */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <linux/rseq.h>
 #include <linux/sched.h>
 #include <stdarg.h>
@@ -20,6 +19,7 @@
 #include <sys/uio.h>
 
 #include "ckpt/criu/criu.h"
+#include "ckpt/datadir/data.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/images/images.h"
 #include "ckpt/memory/plan.h"
@@ -30,18 +30,13 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define EXPORTED    __attribute__((visibility("default")))
-#define SHMEM_IMAGE "pagemap-shmem-%" PRIu64 ".img"
-#define MOVE	    (MREMAP_MAYMOVE | MREMAP_FIXED)
+#define EXPORTED __attribute__((visibility("default")))
+#define MOVE	 (MREMAP_MAYMOVE | MREMAP_FIXED)
 
 static struct received_area *areas; /* NULL without a memory stream */
 static struct plan plan;
-/*
- * Shared with all children, and indexed like the plan. It holds the address of a process's part of the region,
- * and 1 for a segment that was handed over.
- */
+/* Shared with all children, and indexed like the plan: the address of a process's part of the region. */
 static uint64_t *placed;
-static void **anchor;		      /* for each segment in the plan, a mapping through which it is opened */
 static const struct plan_entry *self; /* the process that this one becomes, or NULL */
 
 static void __attribute__((noreturn)) give_up(const char *what)
@@ -55,21 +50,12 @@ static void __attribute__((noreturn)) give_up(const char *what)
 /* The source reports a failure, and the restore is then abandoned. */
 static void receive(void)
 {
+	_close_ int posix_dir = open(CKPT_SHM, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
 	areas = must(calloc(MEMORY_AREAS, sizeof(*areas)));
-	if (memory_receive(MEMORY_STREAM_FD, areas) < 0)
+	if (memory_receive(MEMORY_STREAM_FD, posix_dir, areas) < 0)
 		_exit(1);
 	close(MEMORY_STREAM_FD);
-}
-
-/* CRIU's children close all fds but inherit mappings. A writable mapping would prevent F_SEAL_WRITE. */
-static void *anchor_segment(struct received_area *area)
-{
-	_close_ int fd = -1;
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", area->file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	return mmap(NULL, MEMORY_PAGE, PROT_NONE, MAP_SHARED, fd, 0);
 }
 
 static void load_plan(void)
@@ -81,60 +67,20 @@ static void load_plan(void)
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (placed == MAP_FAILED)
 		give_up("mmap");
-	anchor = must(calloc(plan.n + 1, sizeof(*anchor)));
-	plan_each(e, &plan)
-		if (e->kind == PLAN_SEGMENT)
-			anchor[e - plan.entry] = anchor_segment(&areas[e->area]);
-	for (size_t i = 0; i < MEMORY_AREAS; i++)
-		if (areas[i].segment)
-			close(take_fd(areas[i].file));
-}
-
-/* ---- shared segments ---- */
-
-static struct {
-	int fd;
-	unsigned int flags;
-} newest_memfd = {.fd = -1};
-
-EXPORTED int memfd_create(const char *name, unsigned int flags)
-{
-	newest_memfd.flags = flags;
-	return newest_memfd.fd = (int)syscall(SYS_memfd_create, name, flags);
-}
-
-/* CRIU has just created the segment, and now looks for its pages. memory_place() reports a failure. */
-static void hand_over(const struct plan_entry *e)
-{
-	const uintptr_t at = (uintptr_t)anchor[e - plan.entry];
-	const int created = take_fd(newest_memfd.fd);
-	_close_ int fd = -1;
-	char path[80];
-
-	if (created < 0 || newest_memfd.flags & MFD_HUGETLB)
-		return;
-	snprintf(path, sizeof(path), "/proc/self/map_files/%" PRIxPTR "-%" PRIxPTR, at,
-		 at + (uintptr_t)MEMORY_PAGE);
-	fd = open(path, O_RDWR | O_CLOEXEC);
-	if (fd < 0 || (!(newest_memfd.flags & MFD_ALLOW_SEALING) && fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL) < 0))
-		return;
-	placed[e - plan.entry] = dup2(fd, created) >= 0;
+	segments_keep(&plan, areas);
 }
 
 void memory_opened(const char *path)
 {
 	const int saved = errno;
-	uint64_t inode;
 
 	/* The first image is a FIFO, which is written only after the end of the stream. */
 	if (!areas && strcmp(path, CKPT_FIRST) == 0 && getenv(MEMORY_STREAM_ENV))
 		receive();
 	else if (areas && !placed && strcmp(path, "pstree.img") == 0)
 		load_plan();
-	else if (placed && sscanf(path, SHMEM_IMAGE, &inode) == 1)
-		plan_each(e, &plan)
-			if (e->kind == PLAN_SEGMENT && e->segment.inode == inode)
-				hand_over(e);
+	else if (placed)
+		segments_opened(path);
 	errno = saved;
 }
 
@@ -177,7 +123,7 @@ EXPORTED long syscall(long number, ...)
 {
 	static long (*real)(long, ...);
 	static bool is_child;
-	const struct clone_args *clone;
+	struct clone_args *clone;
 	long arg[6], result;
 	va_list more;
 	pid_t child;
@@ -188,10 +134,12 @@ EXPORTED long syscall(long number, ...)
 	for (int i = 0; i < 6; i++)
 		arg[i] = va_arg(more, long);
 	va_end(more);
-	clone = (const void *)arg[0];
+	clone = (void *)arg[0];
 	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
 	child = *(const pid_t *)clone->set_tid;
+	if (!is_child && segments_need_own_ipc())
+		clone->flags &= ~(uint64_t)CLONE_NEWIPC;
 	pass_areas(child, PASS_BEFORE_FORK);
 	result = real(number, arg[0], arg[1]);
 	saved = errno;
@@ -316,15 +264,6 @@ static int place_process(const struct plan_entry *p)
 	return (int)err ?: late;
 }
 
-/* A segment has no image if the application has released it since the last round. */
-static bool lacks_segment(int images, const struct plan_entry *e)
-{
-	char image[64];
-
-	snprintf(image, sizeof(image), SHMEM_IMAGE, e->segment.inode);
-	return !placed[e - plan.entry] && faccessat(images, image, F_OK, 0) == 0;
-}
-
 int memory_place(int images, char error[CKPT_ERROR_MAX])
 {
 	if (!placed && faccessat(images, MEMORY_PLAN_FILE, F_OK, 0) == 0) {
@@ -339,10 +278,6 @@ int memory_place(int images, char error[CKPT_ERROR_MAX])
 				 e->pid, strerror(-err));
 			return err;
 		}
-		if (e->kind == PLAN_SEGMENT && lacks_segment(images, e)) {
-			snprintf(error, CKPT_ERROR_MAX, "cannot put a shared memory segment in place");
-			return -ENOENT;
-		}
 	}
-	return 0;
+	return segments_check(images, error);
 }

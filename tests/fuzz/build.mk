@@ -35,8 +35,8 @@ $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
 $(call fuzzer,rules,userland/lib/proto/app_rules.c,-ljansson)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
-$(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/plan.c ckpt/images/compress.c ckpt/criu/criu_image.c \
-	ckpt/criu/criu_rpc.c,-llz4)
+$(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/memory/plan.c \
+	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
 	ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c \

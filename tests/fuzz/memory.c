@@ -3,9 +3,12 @@
  * Fuzz the receiver of the memory stream from another node. The bytes after the end of the stream are taken as the
  * plan. A plan that is accepted must name only memory that exists.
  */
+#include <errno.h>
+#include <fcntl.h>
 #include <linux/mman.h>
 #include <sched.h>
 #include <sys/mman.h>
+#include <sys/shm.h>
 #include <sys/syscall.h>
 
 #include "ckpt/memory/plan.h"
@@ -17,6 +20,25 @@
 int sched_setscheduler(pid_t pid, int policy, const struct sched_param *param)
 {
 	return 0;
+}
+
+/* The machine's System V segments and huge pages must not change. */
+int shmget(key_t key, size_t size, int flags)
+{
+	errno = ENOSPC;
+	return -1;
+}
+
+int open(const char *path, int flags, ...)
+{
+	errno = EACCES;
+	return strncmp(path, "/proc/sys/", 10) == 0 ? -1
+						    : (int)syscall(SYS_openat, AT_FDCWD, path, flags, 0600);
+}
+
+int memfd_create(const char *name, unsigned int flags)
+{
+	return (int)syscall(SYS_memfd_create, name, flags & (MFD_CLOEXEC | MFD_ALLOW_SEALING));
 }
 
 /* Nobody reads the replies. */
@@ -58,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_check(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
 	fuzz_check(write(ends[1], data, size) == (ssize_t)size);
 	shutdown(ends[1], SHUT_WR);
-	if (memory_receive(ends[0], areas) == 0 && (n = read(ends[0], entries, sizeof(entries))) > 0) {
+	if (memory_receive(ends[0], -1, areas) == 0 && (n = read(ends[0], entries, sizeof(entries))) > 0) {
 		plan.n = (size_t)n / sizeof(*entries);
 		if (plan_fits(&plan, areas))
 			check_plan(&plan, areas);

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Tests pre-copy migration of a server whose memory keeps changing. Only the most recently dirtied pages may
+# Tests CRIU's pre-dumps with a server whose memory keeps changing. Only the most recently dirtied pages may
 # be sent while the server is frozen, and the memory must arrive intact. A failure during pre-copy must
 # leave the server running and no images behind.
 CLUSTER=$TEST_TOP/tests/vm/cluster
@@ -12,6 +12,7 @@ cp "$TEST_O/bin/count-client" "$TEST_O/bin/moved-memory" "$share/"
 at_exit "rm -f '$share/count-client' '$share/moved-memory'"
 cluster_up
 cluster_vip
+on n1 netctl set memory criu
 tmpdir
 
 KEYS=20000 # 1000 bytes each; 300 of them change continuously

@@ -39,8 +39,10 @@ on n1 netctl signal sockets KILL
 start files 'held = [os.open("/dev/null", os.O_RDONLY) for i in range(900)]'
 largest files files
 if [ "$(on n1 sh -c 'grep -c "^VmFlags:.* sd" /proc/self/smaps' || :)" = 0 ]; then # otherwise it is pre-copied
+	on n1 netctl set memory criu
 	start memory 'held = b"x" * 100_000_000'
 	largest memory memory
+	on n1 netctl set memory auto
 fi
 
 if full; then

@@ -27,11 +27,11 @@ wait_for "the tracker has exited" 10 no_tracker n1
 step "the freeze includes only a part of the memory"
 ask 'do' nothing
 migrate
-assert_eq "$(result ".frozen_bytes < $((mib << 19))")" true "less than half of one mapping was sent in the freeze"
+assert_eq "$(result ".frozen_bytes < $((3 << 20))")" true "less than the smallest segment was sent in the freeze"
 
 # Most of these make the tracker compare all shared memory, which would hide the faults of the others.
-activities=('write discard remap copy memfd exit' fork remove)
-! full || activities+=(exec unmap 'write discard remap copy fork remove memfd unmap')
+activities=('write discard remap copy files exit' fork remove)
+! full || activities+=(exec unmap 'write discard remap copy fork remove files unmap')
 for activity in "${activities[@]}"; do
 	step "the program changes its memory: $activity"
 	ask 'do' "$activity"

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * changing-memory PORT MIB: changes its memory in ways that a write tracker can miss, and checks it on request.
+ * changing-memory PORT MIB [huge]: changes its memory in ways that a write tracker can miss, and checks it on request.
  *
  * The first process serves PORT and maps shared memory. Its child and its grandchild each have MIB of private memory.
+ * With `huge`, the anonymous shared memory is in hugetlbfs.
  * Every page holds a pattern that depends on a version number, and the versions are kept in small mappings. Each
  * command is a line, and its answer ends with a line that has a dot:
  *
@@ -23,6 +24,8 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/shm.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,11 +33,12 @@
 #define PAGE	 4096UL
 #define WORDS	 (PAGE / sizeof(uint64_t))
 #define MIB	 256UL /* pages */
+#define SYSV_KEY 77
 #define OWNERS	 2
 #define RESERVES 6
 #define STEP_US	 1000
 
-enum activity { WRITE, DISCARD, REMAP, COPY, FORK, EXIT, EXEC, REMOVE, MEMFD, UNMAP, ACTIVITIES };
+enum activity { WRITE, DISCARD, REMAP, COPY, FORK, EXIT, EXEC, REMOVE, FILES, UNMAP, ACTIVITIES };
 
 static const char *const names[ACTIVITIES] = {
 	[WRITE] = "write",     /* the program and the kernel write to private and shared pages */
@@ -45,7 +49,7 @@ static const char *const names[ACTIVITIES] = {
 	[EXIT] = "exit",       /* long-lived children write to shared memory and exit */
 	[EXEC] = "exec",       /* the same, but they call exec */
 	[REMOVE] = "remove",   /* MADV_REMOVE */
-	[MEMFD] = "memfd",     /* write() to a mapped memfd */
+	[FILES] = "files",     /* write() to a memfd and to /dev/shm, and a short shmat() */
 	[UNMAP] = "unmap",     /* writes through a second view, which is unmapped at once */
 };
 
@@ -62,8 +66,8 @@ static struct {
 	char wrong[128];
 } *all;
 
-static struct region anonymous, memfd;
-static int memfd_file;
+static struct region anonymous, memfd, posix, sysv;
+static int memfd_file, posix_file, sysv_id;
 
 static void *need(void *result, const char *what)
 {
@@ -116,14 +120,20 @@ static void clear(struct region *r, size_t first, size_t n, int advice)
 	all->changes++;
 }
 
-static struct region region(const char *name, size_t pages, int flags, int fd)
+static struct region region_at(const char *name, size_t pages, void *at)
 {
-	struct region r = {name, map(NULL, pages * PAGE, flags, fd), pages,
-			   map(NULL, pages * sizeof(*r.version), MAP_SHARED, -1)};
+	struct region r = {name, at, pages, map(NULL, pages * sizeof(*r.version), MAP_SHARED, -1)};
 
 	for (size_t i = 0; i < pages; i++)
 		change(&r, i);
 	return r;
+}
+
+static struct region region(const char *name, size_t pages, int flags, int fd)
+{
+	if (fd >= 0 && ftruncate(fd, (off_t)(pages * PAGE)) < 0)
+		need(NULL, name);
+	return region_at(name, pages, map(NULL, pages * PAGE, flags, fd));
 }
 
 static void check(const struct region *r)
@@ -273,13 +283,23 @@ static void __attribute__((noreturn)) wait_to_leave(unsigned int turn)
 	_exit(0);
 }
 
-static void write_memfd(size_t page)
+static void write_file(struct region *r, int fd)
 {
+	const size_t page = pick(r->pages);
 	uint64_t data[WORDS];
 
-	pattern(data, page, next_version(&memfd, page));
-	if (pwrite(memfd_file, data, PAGE, (off_t)(page * PAGE)) != PAGE)
+	pattern(data, page, next_version(r, page));
+	if (pwrite(fd, data, PAGE, (off_t)(page * PAGE)) != PAGE)
 		need(NULL, "pwrite");
+}
+
+static void write_sysv(void)
+{
+	struct region again = sysv;
+
+	again.page = need(shmat(sysv_id, NULL, 0), "shmat");
+	change(&again, pick(sysv.pages));
+	shmdt(again.page);
 }
 
 static void write_through_second_view(size_t page)
@@ -304,8 +324,11 @@ static void change_segments(unsigned int step)
 	}
 	if (does(REMOVE) && step % 10 == 0)
 		clear(&anonymous, pick(anonymous.pages), 1, MADV_REMOVE);
-	if (does(MEMFD))
-		write_memfd(pick(memfd.pages));
+	if (does(FILES) && step % 4 == 0) {
+		write_file(&memfd, memfd_file);
+		write_file(&posix, posix_file);
+		write_sysv();
+	}
 	if (does(UNMAP) && step % 10 == 0)
 		write_through_second_view(pick(anonymous.pages));
 	pthread_mutex_unlock(&all->lock);
@@ -313,12 +336,28 @@ static void change_segments(unsigned int step)
 
 /* ---- commands ---- */
 
+static void check_status(void)
+{
+	struct shmid_ds segment;
+	struct stat file;
+
+	if (stat("/dev/shm/changing", &file) < 0 || file.st_mode != (S_IFREG | 0640) ||
+	    file.st_uid != getuid() || access("/dev/shm/changing-too", F_OK) < 0 ||
+	    shmctl(shmget(SYSV_KEY, 0, 0), IPC_STAT, &segment) < 0 || segment.shm_perm.mode != 0640 ||
+	    segment.shm_perm.uid != getuid() || shmget(SYSV_KEY + 1, 0, 0) < 0 ||
+	    fcntl(memfd_file, F_GET_SEALS) != F_SEAL_SHRINK)
+		snprintf(all->wrong, sizeof(all->wrong), "wrong: the status of a segment");
+}
+
 static void check_all(int client)
 {
 	all->asked++;
 	pthread_mutex_lock(&all->lock);
 	check(&anonymous);
 	check(&memfd);
+	check(&posix);
+	check(&sysv);
+	check_status();
 	pthread_mutex_unlock(&all->lock);
 	for (int i = 0; i < OWNERS; i++)
 		while (all->answered[i] != all->asked)
@@ -346,18 +385,29 @@ static void serve(int client)
 	dprintf(client, ".\n");
 }
 
-static void start_children(size_t pages)
+/* The second file and the second System V segment are too small for the tracker. */
+static void map_named_segments(void)
+{
+	memfd_file = memfd_create("changing", MFD_ALLOW_SEALING);
+	memfd = region("memfd", 4 * MIB, MAP_SHARED, memfd_file);
+	fcntl(memfd_file, F_ADD_SEALS, F_SEAL_SHRINK);
+	posix_file = shm_open("/changing", O_RDWR | O_CREAT, 0640);
+	posix = region("POSIX", 4 * MIB, MAP_SHARED, posix_file);
+	close(shm_open("/changing-too", O_RDWR | O_CREAT, 0600));
+	shmget(SYSV_KEY + 1, PAGE, IPC_CREAT | 0600);
+	sysv_id = shmget(SYSV_KEY, 4 * MIB * PAGE + 1, IPC_CREAT | 0640);
+	sysv = region_at("System V", 4 * MIB, need(shmat(sysv_id, NULL, 0), "shmat"));
+}
+
+static void start_children(size_t pages, bool huge)
 {
 	if (fork() == 0) {
 		const int owner = fork() == 0;
 
 		own_memory(owner, pages);
 	}
-	memfd_file = memfd_create("changing", 0);
-	if (ftruncate(memfd_file, 4 * MIB * PAGE) < 0)
-		need(NULL, "memfd");
-	memfd = region("memfd", 4 * MIB, MAP_SHARED, memfd_file);
-	anonymous = region("shared", pages, MAP_SHARED, -1);
+	map_named_segments();
+	anonymous = region("shared", pages, MAP_SHARED | (huge ? MAP_HUGETLB : 0), -1);
 	for (unsigned int i = 0; i < RESERVES; i++)
 		if (fork() == 0)
 			wait_to_leave(i);
@@ -365,17 +415,17 @@ static void start_children(size_t pages)
 
 int main(int argc, char **argv)
 {
-	struct sockaddr_in address = {AF_INET, htons(argc == 3 ? (uint16_t)atoi(argv[1]) : 0)};
+	struct sockaddr_in address = {AF_INET, htons(argc >= 3 ? (uint16_t)atoi(argv[1]) : 0)};
 	struct pollfd client = {.events = POLLIN};
 	pthread_mutexattr_t shared;
 
-	if (argc != 3)
+	if (argc < 3)
 		return 2;
 	all = map(NULL, sizeof(*all), MAP_SHARED, -1);
 	pthread_mutexattr_init(&shared);
 	pthread_mutexattr_setpshared(&shared, PTHREAD_PROCESS_SHARED);
 	pthread_mutex_init(&all->lock, &shared);
-	start_children(strtoul(argv[2], NULL, 10) * MIB);
+	start_children(strtoul(argv[2], NULL, 10) * MIB, argc > 3);
 	client.fd = socket(AF_INET, SOCK_STREAM, 0);
 	if (bind(client.fd, (struct sockaddr *)&address, sizeof(address)) < 0 || listen(client.fd, 1) < 0)
 		need(NULL, "bind");

@@ -3,7 +3,8 @@
 #
 # Helpers for the tests of the memory stream. They use changing_memory.c, of which one instance runs at a time.
 #
-#   memory_begin NAME MIB [ARG...]  start it on n1 with `ssi-run ARG...`, and connect to it for `ask`
+#   memory_begin NAME MIB [ARG...]  start it on n1 with `ssi-run ARG...`, and connect to it for `ask`;
+#                                   HUGE=1 makes it use hugetlbfs
 #   memory_end                      make it exit
 #   migrate                         migrate it from $here to $there, swap the two, and let it check its memory
 #   result JQ-FILTER                extract a value from the result of that migration
@@ -13,7 +14,7 @@
 memory_begin()
 {
 	here=n1 there=n2 mib=$2
-	on n1 ssi-run --detach --name "$1" "${@:3}" changing-memory 7000 "$mib"
+	on n1 ssi-run --detach --name "$1" "${@:3}" changing-memory 7000 "$mib" ${HUGE:+huge}
 	wait_get n1 'ports :7000' length 1 60
 	talk_to "$1" 7000
 	intact

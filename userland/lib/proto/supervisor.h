@@ -146,7 +146,8 @@
  *       conns_why  the reason if `conns` is 0
  *       memory     memory size in bytes
  *       tracks     true if CRIU can track dirty pages, so that its pre-dumps are possible
- *       memory_stream  only if the memory stream pays: {"pipes","alone"}, as `ready` would reply
+ *       memory_stream  only if the memory stream pays: {"pipes","alone"}, as `ready` would reply,
+ *                  and "untracked", as for `memory-round`
  *       notices    number of processes subscribed to notices (lib/proto/notice.h)
  *
  * notice  what, node, limit_ms  (running)

@@ -19,6 +19,11 @@
 #define PROGRESS_MS 250
 #define REMEDY	    "the application continues to run; try again"
 
+static pid_t ipc_init(void)
+{
+	return run.opts.ipc_host ? 0 : run.space.init;
+}
+
 /* ---- In the tracker ---- */
 
 static struct jsonline *supervisor;
@@ -69,7 +74,7 @@ static int track(struct jsonline *to, json_t *order, int stream)
 
 	prctl(PR_SET_NAME, "ssi-tracker");
 	supervisor = to;
-	tracker_start(stream, &(struct tracker_hooks){.pids = list_pids, .progress = progress});
+	tracker_start(stream, ipc_init(), &(struct tracker_hooks){.pids = list_pids, .progress = progress});
 	while (!err && jsonline_recv(to, &command) > 0) {
 		err = field_equals(command, "do", "round")
 			      ? run_round(error)
@@ -127,13 +132,15 @@ static void on_tracker_message(json_t *message)
 
 json_t *migrate_memory_offer(const pid_t *pids)
 {
-	uint64_t ino[3];
+	uint64_t ino[3], untracked;
 
-	if (!tracker_pays(pids, migrate_tracks()))
+	if (!tracker_pays(pids, ipc_init(), migrate_tracks(), &untracked))
 		return NULL;
 	migrate_pipes(ino, false);
-	return json_pack("{s[III] sb}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1], (json_int_t)ino[2],
-			 "alone", run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid));
+	return json_pack("{s[III] sb sI}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
+			 (json_int_t)ino[2], "alone",
+			 run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid), "untracked",
+			 (json_int_t)untracked);
 }
 
 void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)

@@ -54,10 +54,10 @@ static uint64_t frozen_memory(const struct move_source *s)
 {
 	uint64_t left = s->sent.end ? s->sent.left : CONVERGED_BYTES;
 
-	if (s->memory_stream && s->sent.end)
-		return left;
-	if ((!s->tracks && !s->memory_stream) || move_converge(s->memory, NULL, 0) != ENOUGH_NOT ||
-	    (s->sent.end && !s->sent.rounds))
+	if (s->memory_stream) /* the result of pre-copy includes the untracked memory */
+		return left +
+		       (s->sent.end ? 0 : count(json_object_get(s->checked, "memory_stream"), "untracked"));
+	if (!s->tracks || move_converge(s->memory, NULL, 0) != ENOUGH_NOT || (s->sent.end && !s->sent.rounds))
 		return s->memory;
 	return left < s->memory ? left : s->memory;
 }

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Recognises and describes shared memory segments. See segment.h. */
+#include "ckpt/memory/segment.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/shm.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+#include <sys/xattr.h>
+
+#include "userland/lib/util/cleanup.h"
+
+#define MIN_BYTES (2ULL << 20)
+#define DELETED	  " (deleted)"
+#define MEMFD	  "/memfd:"
+#define SYSV	  "/SYSV"
+/* CRIU restores anonymous memory as a memfd with one of these names. */
+#define ANONYMOUS      "/dev/zero"
+#define ANONYMOUS_HUGE "/anon_hugepage"
+
+static int posix_dir = -1;
+static dev_t posix_device, memfd_device;
+
+static dev_t device_of(int fd)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 ? st.st_dev : 0;
+}
+
+void segment_use_ipc_of(pid_t init)
+{
+	_close_ int memfd = memfd_create("", MFD_CLOEXEC);
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/root/dev/shm", init);
+	close_fd(&posix_dir);
+	posix_dir = init ? open(path, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+	posix_device = device_of(posix_dir);
+	memfd_device = device_of(memfd);
+}
+
+/* ---- mappings ---- */
+
+static bool starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static dev_t map_device(const struct procfs_map *map)
+{
+	return makedev(map->device >> 20, map->device & 0xfffff);
+}
+
+enum segment_kind segment_kind_of(const struct procfs_map *map)
+{
+	if (map->perms[3] != 's')
+		return 0;
+	if (map_device(map) == posix_device)
+		return SEGMENT_POSIX;
+	if (starts_with(map->path, SYSV))
+		return posix_dir >= 0 && map_device(map) == memfd_device ? SEGMENT_SYSV : 0;
+	if (starts_with(map->path, MEMFD) || strcmp(map->path, ANONYMOUS DELETED) == 0 ||
+	    strcmp(map->path, ANONYMOUS_HUGE DELETED) == 0)
+		return SEGMENT_MEMFD;
+	return 0;
+}
+
+/* The inode of a System V segment is its ID, which a memfd on the same device may have too. */
+bool segment_is_mapped_by(const struct segment_file *s, const struct procfs_map *map)
+{
+	return s->st.st_ino == map->inode && s->st.st_dev == map_device(map) &&
+	       s->description.kind == segment_kind_of(map);
+}
+
+/* ---- the kinds ---- */
+
+static bool describe_memfd(struct segment_file *s, const char *path)
+{
+	const char *name = starts_with(path, MEMFD) ? path + strlen(MEMFD) : path;
+	struct statfs fs;
+
+	if (strlen(name) < strlen(DELETED) || fstatfs(s->fd, &fs) < 0)
+		return false;
+	snprintf(s->description.name, sizeof(s->description.name), "%.*s",
+		 (int)(strlen(name) - strlen(DELETED)), name);
+	s->description.huge_shift =
+		fs.f_type == HUGETLBFS_MAGIC ? (uint32_t)__builtin_ctzl((unsigned long)fs.f_bsize) : 0;
+	/* A file in a mounted hugetlbfs has a link. */
+	return s->st.st_dev == memfd_device || (s->description.huge_shift && !s->st.st_nlink);
+}
+
+/* Other files stay in the archive of /dev/shm, which also preserves hard links and attributes. */
+static bool is_plain_file(const struct segment_file *s)
+{
+	struct stat st;
+
+	return fstatat(posix_dir, s->description.name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       st.st_dev == s->st.st_dev && st.st_ino == s->st.st_ino && st.st_nlink == 1 &&
+	       flistxattr(s->fd, NULL, 0) <= 0;
+}
+
+static bool describe_posix(struct segment_file *s, const char *path)
+{
+	snprintf(s->description.name, sizeof(s->description.name), "%s", basename(path));
+	/* The list of the omitted files has a name on each line, of which tar removes trailing spaces. */
+	return !strpbrk(s->description.name, "\n\r\t\v\f \\") && is_plain_file(s);
+}
+
+/* IPC_RMID changes the key. */
+static bool read_key(const struct segment_file *s, int32_t *key)
+{
+	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
+	struct shmid_ds status;
+	bool found;
+
+	if (own < 0 || setns(s->ipc, CLONE_NEWIPC) < 0)
+		return false;
+	found = shmctl((int)s->st.st_ino, IPC_STAT, &status) == 0 &&
+		status.shm_segsz == (size_t)s->st.st_size;
+	setns(own, CLONE_NEWIPC);
+	*key = found ? status.shm_perm.__key : 0;
+	return found;
+}
+
+static bool describe_sysv(struct segment_file *s, pid_t pid)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", pid);
+	s->ipc = open(path, O_RDONLY | O_CLOEXEC);
+	return read_key(s, &s->description.key);
+}
+
+static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map *map)
+{
+	s->description = (struct memory_segment){
+		.size = (uint64_t)s->st.st_size, .inode = s->st.st_ino, .kind = segment_kind_of(map)};
+	if (!segment_is_mapped_by(s, map) || !S_ISREG(s->st.st_mode) || !s->st.st_size ||
+	    (uint64_t)s->st.st_blocks * S_BLKSIZE < MIN_BYTES)
+		return false;
+	if (s->description.kind == SEGMENT_SYSV)
+		return describe_sysv(s, pid);
+	return s->description.kind == SEGMENT_POSIX ? describe_posix(s, map->path)
+						    : describe_memfd(s, map->path);
+}
+
+bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map)
+{
+	char path[96];
+
+	if (!segment_kind_of(map))
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
+	*s = (struct segment_file){.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOATIME),
+				   .ipc = -1};
+	if (fstat(s->fd, &s->st) == 0 && describe(s, pid, map))
+		return true;
+	segment_close(s);
+	return false;
+}
+
+void segment_close(struct segment_file *s)
+{
+	close_fd(&s->fd);
+	close_fd(&s->ipc);
+}
+
+bool segment_is_anonymous(const struct segment_file *s)
+{
+	return s->description.kind == SEGMENT_MEMFD && (strcmp(s->description.name, ANONYMOUS) == 0 ||
+							strcmp(s->description.name, ANONYMOUS_HUGE) == 0);
+}
+
+bool segment_is_outdated(const struct segment_file *s)
+{
+	struct stat st;
+	int32_t key;
+
+	if (fstat(s->fd, &st) < 0 || st.st_size != s->st.st_size)
+		return true;
+	if (s->description.kind == SEGMENT_SYSV)
+		return !read_key(s, &key) || key != s->description.key;
+	return s->description.kind == SEGMENT_POSIX && !is_plain_file(s);
+}
+
+struct memory_link segment_link(const struct segment_file *s)
+{
+	struct stat st = s->st;
+
+	fstat(s->fd, &st);
+	return (struct memory_link){st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec, st.st_uid, st.st_gid,
+				    st.st_mode & ALLPERMS};
+}

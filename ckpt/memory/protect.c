@@ -6,9 +6,9 @@
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
 #include <sys/ioctl.h>
-#include <sys/syscall.h>
 
 #include "ckpt/memory/stream.h"
+#include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/util/cleanup.h"
 
 #define REGIONS	       1024
@@ -32,23 +32,9 @@ static uint64_t mapping_end(int maps, uint64_t start)
 
 bool protect_enable(int uffd, uint64_t features)
 {
-	struct uffdio_api api = {UFFD_API, UFFD_FEATURE_WP_ASYNC | UFFD_FEATURE_WP_UNPOPULATED | features};
+	struct uffdio_api api = {UFFD_API, WRITE_TRACKING_FEATURES | features};
 
 	return ioctl(uffd, UFFDIO_API, &api) == 0;
-}
-
-bool protect_works(void)
-{
-#ifdef __x86_64__ /* task/remote.c supports no other architecture */
-	_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
-	_close_ int maps = open_proc(getpid(), "maps");
-	struct procmap_query first = {.size = sizeof(first),
-				      .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA};
-
-	return protect_enable(uffd, 0) && ioctl(maps, PROCMAP_QUERY, &first) == 0;
-#else
-	return false;
-#endif
 }
 
 /* Registering a part of a mapping would split it, and mremap() fails across two mappings. */

@@ -14,9 +14,6 @@
 
 #define PAGE_EXISTS (PAGE_IS_PRESENT | PAGE_IS_SWAPPED)
 
-/* Returns true if this kernel can track writes. */
-bool protect_works(void);
-
 /*
  * inject.c. Makes the process create `n` userfaultfds with the given additional features, and takes them over.
  * The process stops for a moment. Returns false if that was not possible.

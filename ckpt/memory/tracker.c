@@ -10,11 +10,11 @@
 #include <sys/syscall.h>
 
 #include "ckpt/events/events.h"
-#include "ckpt/memory/protect.h"
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -74,7 +74,8 @@ bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint6
 	resident_bytes(pids, &anonymous, &shared);
 	in_segments = shared_eligible_bytes(pids);
 	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
-	if (anonymous + in_segments < WORTHWHILE_BYTES || !protect_works() || task_readers_load(NULL) < 0)
+	if (anonymous + in_segments < WORTHWHILE_BYTES || !write_tracking_works() ||
+	    task_readers_load(NULL) < 0)
 		return false;
 	in_private = eligible_anonymous(pids, anonymous);
 	*untracked = excess(anonymous, in_private) + excess(shared, in_segments);

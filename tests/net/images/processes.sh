@@ -36,3 +36,13 @@ for state in $STATES; do
 	done
 	stop "$state" KILL
 done
+
+step "memory in the memory stream"
+. "$TEST_TOP/tests/net/support/memory.sh"
+tmpdir
+memory_begin memory 8 --image $IMAGES:empty --mount /usr:/usr:ro --
+ask 'do' write discard files
+for _ in 1 2; do
+	migrate
+	streamed
+done

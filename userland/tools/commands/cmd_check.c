@@ -33,6 +33,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/run_parts.h"
 #include "userland/lib/kernel/soft_dirty.h"
+#include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/kernel/tcx.h"
 #include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
@@ -176,12 +177,14 @@ static void check_criu(json_t *list)
 
 static void check_memory(json_t *list)
 {
-	bool works = soft_dirty_works();
+	bool works = write_tracking_works() || soft_dirty_works();
 
 	add(list, "memory", verdict(works, "warn"),
-	    works ? "the kernel tracks dirty pages, so migration can use pre-copy"
-		  : "the kernel does not track dirty pages",
-	    "optional: use a kernel with CONFIG_MEM_SOFT_DIRTY, such as Debian's; without it, "
+	    write_tracking_works() ? "the kernel tracks writes, so migration copies memory before the freeze"
+	    : works ? "the kernel tracks only private memory, so migration copies shared memory during the "
+		      "freeze"
+		    : "the kernel does not track dirty pages",
+	    "optional: use Linux 6.11 or later with CONFIG_USERFAULTFD, such as Debian's; without it, "
 	    "migration copies all memory while the program is frozen");
 }
 

@@ -202,7 +202,7 @@ static void print_rounds_end(json_t *o)
 	if (strcmp(end, "steady") == 0 || strcmp(end, "limit") == 0)
 		printf(" (the application dirties memory as fast as it is copied)");
 	else if (strcmp(end, "untracked") == 0)
-		printf(" (this kernel does not track dirty pages)");
+		printf(" (changes to the memory could not be tracked)");
 }
 
 static void print_reason(json_t *r, const char *before)

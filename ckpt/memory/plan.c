@@ -25,6 +25,23 @@ const struct plan_entry *plan_process(const struct plan *plan, int32_t pid)
 	return NULL;
 }
 
+static int32_t index_of(const struct plan *plan, int32_t pid)
+{
+	const struct plan_entry *e = plan_process(plan, pid);
+
+	return e ? (int32_t)(e - plan->entry) : -1;
+}
+
+void plan_link_processes(struct plan *plan)
+{
+	for (struct plan_entry *e = plan->entry; e < plan->entry + plan->n; e++) {
+		if (e->kind != PLAN_PROCESS)
+			continue;
+		e->process.parent = index_of(plan, e->process.parent);
+		e->process.session = index_of(plan, e->process.session);
+	}
+}
+
 int plan_save(const struct plan *plan, int images)
 {
 	_close_ int fd = openat(images, MEMORY_PLAN_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -83,26 +100,28 @@ bool plan_fits(const struct plan *plan, const struct received_area *areas)
 
 /* ---- the order of CRIU's forks ---- */
 
-static bool descends(const struct plan *plan, int32_t pid, int32_t from)
+static const struct plan_entry *linked(const struct plan *plan, int32_t index)
 {
-	const struct plan_entry *p;
+	return (size_t)index < plan->n && plan->entry[index].kind == PLAN_PROCESS ? &plan->entry[index]
+										  : NULL;
+}
 
-	for (size_t steps = 0; pid != from && steps < plan->n && (p = plan_process(plan, pid)); steps++)
-		pid = p->process.parent;
-	return pid == from;
+static bool descends(const struct plan *plan, const struct plan_entry *p, const struct plan_entry *from)
+{
+	for (size_t steps = 0; p && p != from && steps < plan->n; steps++)
+		p = linked(plan, p->process.parent);
+	return p == from;
 }
 
 /* CRIU creates an orphan through a helper, which is a child of the orphan's session leader if that exists. */
-bool plan_may_lead_to(const struct plan *plan, int32_t child, int32_t pid)
+bool plan_may_lead_to(const struct plan *plan, const struct plan_entry *child,
+		      const struct plan_entry *process)
 {
-	const struct plan_entry *p;
-
-	if (!plan_process(plan, child))
-		return true;
-	for (size_t steps = 0; steps < plan->n && (p = plan_process(plan, pid)); steps++) {
-		if (pid == child || descends(plan, p->process.session, child))
+	for (size_t steps = 0; process && steps < plan->n; steps++) {
+		if (!child || process == child ||
+		    descends(plan, linked(plan, process->process.session), child))
 			return true;
-		pid = p->process.parent;
+		process = linked(plan, process->process.parent);
 	}
 	return false;
 }

@@ -30,6 +30,7 @@ struct plan_entry {
 	};
 	union {
 		struct {
+			/* After plan_link_processes(), these are indexes of entries, or -1. */
 			int32_t parent, session;
 			/* The region follows the carrier. These three are 0 if the process has no ranges. */
 			uint64_t carrier, carrier_size, region_size;
@@ -58,6 +59,8 @@ struct plan {
 
 void plan_add(struct plan *plan, const struct plan_entry *entry);
 const struct plan_entry *plan_process(const struct plan *plan, int32_t pid);
+/* Replaces the PIDs of parents and session leaders, so that following them needs no search. */
+void plan_link_processes(struct plan *plan);
 
 /* `images` is a directory fd. Both return 0 or -errno. The caller frees plan->entry in either case. */
 int plan_save(const struct plan *plan, int images);
@@ -66,7 +69,8 @@ int plan_load(struct plan *plan, int images);
 /* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
 struct received_area;
 bool plan_fits(const struct plan *plan, const struct received_area *areas);
-/* Returns true if CRIU may create the process `pid` through its child `child`, which may be a helper. */
-bool plan_may_lead_to(const struct plan *plan, int32_t child, int32_t pid);
+/* Returns true if CRIU may create `process` through its child `child`, which is NULL for a helper. */
+bool plan_may_lead_to(const struct plan *plan, const struct plan_entry *child,
+		      const struct plan_entry *process);
 
 #endif

@@ -21,7 +21,7 @@
 	(64ULL << 30) /* every round reads the bitmaps, even those of a nearly empty mapping */
 #define SPARSE_MAX_RATIO 16
 /* Programs and CRIU leave this part of the address space unused. */
-#define CARRIERS_START (16ULL << 40)
+#define CARRIERS_START (48ULL << 40)
 #define CARRIERS_END   (80ULL << 40)
 
 struct range {
@@ -130,10 +130,17 @@ static void replace_ranges(struct process *p, struct ranges now)
 	p->ranges = now;
 }
 
-void private_forget_exited(void)
+static bool is_listed(const pid_t *pids, pid_t pid)
+{
+	while (*pids && *pids != pid)
+		pids++;
+	return *pids;
+}
+
+void private_forget_others(const pid_t *pids)
 {
 	for (struct process **link = &processes, *p; (p = *link);) {
-		if (pagemap_is_alive(p->pagemap)) {
+		if (pagemap_is_alive(p->pagemap) && (!pids || is_listed(pids, p->pid))) {
 			link = &p->next;
 			continue;
 		}
@@ -305,7 +312,7 @@ uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
 	uint64_t bytes = 0;
 
 	if (stage < STAGE_FROZEN)
-		private_forget_exited();
+		private_forget_others(NULL);
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
 		attach(*pids);
 	each_tracked(p) {

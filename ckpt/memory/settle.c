@@ -15,7 +15,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 
-#define LIMIT_MS 500
+#define LIMIT_MS 2000
 #define STEP_MS	 1
 
 struct busy_thread {

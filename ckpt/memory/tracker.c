@@ -108,6 +108,8 @@ void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *calle
 	ckpt_events_before_round(); /* inject.c continues the calls that it interrupts */
 	segment_use_ipc_of(ipc_init);
 	sender_start(stream, &for_sender);
+	sender_signal(
+		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
 }
 
 static uint64_t collect(enum tracker_stage stage)
@@ -201,9 +203,10 @@ static void write_plan(const char *images)
 	struct plan plan = {0};
 	int err;
 
-	private_forget_exited();
+	private_forget_others(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
+	plan_link_processes(&plan);
 	shared_plan(&plan);
 	shared_omit_files(dir);
 	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);

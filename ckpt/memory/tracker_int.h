@@ -41,7 +41,8 @@ void private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
 uint64_t private_bytes(void);
-void private_forget_exited(void);
+/* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
+void private_forget_others(const pid_t *pids);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
 uint64_t private_eligible_bytes(pid_t pid, bool may_share);
 

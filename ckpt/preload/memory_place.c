@@ -99,11 +99,11 @@ static void pass_area(struct received_area *area, bool wanted, enum passing step
 		area->base = NULL;
 }
 
-static void pass_areas(pid_t child, enum passing step)
+static void pass_areas(const struct plan_entry *child, enum passing step)
 {
 	plan_each(p, &plan) {
 		const bool has_ranges = p->kind == PLAN_PROCESS && p->process.carrier;
-		const bool wanted = has_ranges && plan_may_lead_to(&plan, child, p->pid);
+		const bool wanted = has_ranges && plan_may_lead_to(&plan, child, p);
 
 		plan_each_range(r, &plan, p)
 			if (has_ranges)
@@ -126,7 +126,7 @@ EXPORTED long syscall(long number, ...)
 	struct clone_args *clone;
 	long arg[6], result;
 	va_list more;
-	pid_t child;
+	const struct plan_entry *child;
 	int saved;
 
 	real = real ?: (long (*)(long, ...))dlsym(RTLD_NEXT, "syscall");
@@ -137,7 +137,7 @@ EXPORTED long syscall(long number, ...)
 	clone = (void *)arg[0];
 	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
-	child = *(const pid_t *)clone->set_tid;
+	child = plan_process(&plan, *(const pid_t *)clone->set_tid);
 	if (!is_child && segments_need_own_ipc())
 		clone->flags &= ~(uint64_t)CLONE_NEWIPC;
 	pass_areas(child, PASS_BEFORE_FORK);
@@ -146,7 +146,7 @@ EXPORTED long syscall(long number, ...)
 	pass_areas(child, result ? PASS_IN_PARENT : PASS_IN_CHILD);
 	if (result == 0) {
 		is_child = true;
-		self = plan_process(&plan, child);
+		self = child;
 	} else if (result > 0 && !is_child) {
 		release_areas();
 	}

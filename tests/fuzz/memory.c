@@ -58,8 +58,8 @@ static void check_plan(const struct plan *plan, const struct received_area *area
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS)
 			continue;
-		fuzz_check(plan_may_lead_to(plan, p->pid, p->pid));
-		plan_may_lead_to(plan, plan->entry->pid, p->pid);
+		fuzz_check(plan_may_lead_to(plan, p, p));
+		plan_may_lead_to(plan, plan->entry, p);
 		plan_each_range(r, plan, p) {
 			const volatile char *first = areas[r->area].base + r->range.offset;
 

@@ -46,10 +46,16 @@ static void progress(uint64_t bytes, uint64_t of)
 			 (json_int_t)bytes, "of", (json_int_t)of));
 }
 
-/* The list includes workers that were started after the tracker, but those have no large mappings. */
 static pid_t *list_pids(void)
 {
 	return space_pids(&run.space);
+}
+
+/* The supervisor may have started workers since it forked the tracker. */
+static void note_workers(json_t *workers)
+{
+	for (size_t i = 0; i < SPACE_WORKERS; i++)
+		run.space.workers[i] = (pid_t)json_integer_value(json_array_get(workers, i));
 }
 
 static int run_round(char error[CKPT_ERROR_MAX])
@@ -76,6 +82,7 @@ static int track(struct jsonline *to, json_t *order, int stream)
 	supervisor = to;
 	tracker_start(stream, ipc_init(), &(struct tracker_hooks){.pids = list_pids, .progress = progress});
 	while (!err && jsonline_recv(to, &command) > 0) {
+		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
 			      ? run_round(error)
 			      : tracker_finish(jsonline_take_fd(to), field_string(order, "dir"),
@@ -94,6 +101,15 @@ static struct {
 	uint64_t bytes;		    /* sent in the requested rounds */
 	char error[CKPT_ERROR_MAX]; /* why the tracker has ended */
 } tracker;
+
+static json_t *command_for(const char *what)
+{
+	json_t *workers = json_array();
+
+	for (size_t i = 0; i < SPACE_WORKERS; i++)
+		json_array_append_new(workers, json_integer(run.space.workers[i]));
+	return json_pack("{ss so}", "do", what, "workers", workers);
+}
 
 static void end_tracker(const char *why)
 {
@@ -175,7 +191,7 @@ void migrate_memory_round(struct supervisor_request rq, json_t *args, int fd)
 	tracker.rq = rq;
 	tracker.asked = true;
 	/* A tracker that has failed reports its reason next. */
-	if (worker_tell(&tracker.worker, "round") < 0 && !tracker.worker.busy)
+	if (worker_send(&tracker.worker, command_for("round")) < 0 && !tracker.worker.busy)
 		on_tracker_exit();
 }
 
@@ -188,7 +204,7 @@ const char *migrate_memory_error(void)
 
 int migrate_memory_follow(void)
 {
-	json_t *command = json_pack("{ss}", "do", "finish");
+	json_t *command = command_for("finish");
 	int ends[2] = {-1, -1};
 
 	/* If the tracker has just died, the worker finds its end of the socket closed. */

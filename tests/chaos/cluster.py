@@ -73,6 +73,8 @@ class Cluster:
         self.journal.log(f"< {node}: {' '.join(words)} = {result.status} {result.out.strip()[:900]} {result.message}")
         if not result:
             self.journal.refusal(words[0], result.message)
+        if "differs from the source" in result.message:
+            self.journal.violation("verification", result.message)
         return result
 
     def disk(self, node, *words):

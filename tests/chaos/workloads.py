@@ -173,6 +173,7 @@ WORKLOADS = [
     # With 32 or more connections, a migration takes the fast path.
     Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, *DURABLE],
              kept_and_new("db", "counter", 6379, kept=36)),
+    Workload("large", "n2", 2, server("large"), kept_and_new("large", "echo", servers.LARGE_PORT)),
     Service("echo", "n3", 1, ["--", *server("echo")], kept_and_new("echo", "echo", servers.ECHO_PORT)),
     # Its client notices a lost write, and thus a start on an old copy.
     Service("store", "n3", 2, ["--data", STORE, "--", *REDIS, "--port", "6381", "--dir", STORE, *DURABLE],

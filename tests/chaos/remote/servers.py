@@ -12,6 +12,7 @@ import sys
 import time
 
 BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
+LARGE_PORT = 7006
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
 HEARTBEAT_SECONDS = 0.1
 DATAGRAM_SECONDS = 0.01  # the time to serve one, so that a migration often finds others unread
@@ -130,6 +131,24 @@ class Front:
         return 200, body
 
 
+def change_memory():
+    """Keep changing enough private and shared memory for the memory stream, and exit if a page is wrong."""
+    import mmap
+    regions = [mmap.mmap(-1, 12 << 20, flags) for flags in (mmap.MAP_PRIVATE, mmap.MAP_SHARED)]
+    versions = {}
+    pages = [(region, at) for at in range(0, 12 << 20, mmap.PAGESIZE) for region in regions]
+    for step in range(1 << 62):
+        index = step * 2731 % len(pages)
+        region, at = pages[index]
+        if int.from_bytes(region[at:at + 8]) != versions.get(index, 0):
+            print("page", index, "is wrong", flush=True)
+            os._exit(1)
+        versions[index] = step + 1
+        region[at:at + 8] = versions[index].to_bytes(8)
+        if step > len(pages) and step % 10 == 0:
+            time.sleep(0.05)
+
+
 def main(role, name):
     _thread.stack_size(256 << 10)
     if role == "back":
@@ -142,6 +161,9 @@ def main(role, name):
         listen(FRONT_SOCKET, b"\r\n\r\n", front.reply)
     elif role == "udp":
         echo_datagrams(("", UDP_PORT))
+    elif role == "large":
+        spawn(change_memory)
+        listen(("", LARGE_PORT), b"\n", stamp)
     else:
         listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT}[role]), b"\n", stamp)
     heartbeats(name)

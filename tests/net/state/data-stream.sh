@@ -12,16 +12,18 @@ gate_criu
 cluster_vip 2
 long_lease
 tmpdir
+# An overlay such as /srv needs a fanotify mark on each inode.
+if full; then : "${PLACES:=/srv /mnt/tmpfs /mnt/ext4}"; else : "${PLACES:=/mnt/tmpfs}"; fi
 
 step "the ranges and names that change are known, so the freeze reads nothing"
-for place in $(by_size /srv '/srv /mnt/tmpfs /mnt/ext4' '/srv /mnt/tmpfs /mnt/ext4'); do
+for place in $PLACES; do
 	migrate_tracked "$place" ranges
 	result '.data_compared_bytes == 0 and .data_examined == 0'
 	result '.bytes < 20000000' # the renamed file of 8 MB is sent once
 done
 
 step "files with shared mappings are compared"
-for place in $(by_size /mnt/tmpfs '/srv /mnt/tmpfs /mnt/ext4' '/srv /mnt/tmpfs /mnt/ext4'); do
+for place in $PLACES; do
 	migrate_tracked "$place" mappings
 	result '.data_compared_bytes == 900000 and .data_examined == 0'
 done

@@ -9,7 +9,8 @@ gate_criu()
 {
 	local node
 	for node in n1 n2; do
-		on $node sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
+		on $node sh -c 'cd /etc/netssi; [ ! -e criu ] || exit 0
+			real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
 			sed "s|REAL|${real:-criu}|" >criu; chmod 755 criu; echo "criu = /etc/netssi/criu" >>netd.conf' <<'X'
 #!/bin/sh
 while [ "$2" = swrk ] && [ -e /run/shut ]; do : >/run/waits; sleep 0.05; done
@@ -47,6 +48,7 @@ begin_changing()
 {
 	app=app$((++apps)) D=$1/$app/data
 	provide "$1"
+	on n1 netctl set pause_ms 600000 >/dev/null # the changes are made while netd waits for CRIU
 	on n1 sh -c "mkdir -p $D; rm -f /run/change /run/waits; touch /run/shut"
 	on n1 ssi-run --detach --name "$app" --data "$D" python3 /var/tmp/changes.py "$D" "$2"
 	wait_for "the program" 60 printed ready

@@ -18,6 +18,7 @@
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/refusal.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
@@ -172,7 +173,7 @@ static void check_attributes(const char *path, const struct stat *st, bool is_to
 
 static int check_entry(const char *path, const struct stat *st, int type, struct FTW *where)
 {
-	if (type == FTW_NS)
+	if (type == FTW_NS || (where->level && data_mount_hides(survey.dir, path + survey.prefix)))
 		return 0;
 	survey.entries++;
 	survey.current.inodes += S_ISDIR(st->st_mode) || st->st_nlink == 1; /* a lower bound */

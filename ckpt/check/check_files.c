@@ -117,13 +117,21 @@ void check_database(struct check *c, const struct ckpt_fd *f)
 			"directory and start it on the target node");
 }
 
+static bool is_data_dir(char *const *data, const char *path)
+{
+	while (*data && strcmp(*data, path) != 0)
+		data++;
+	return *data;
+}
+
 void check_mounts(struct check *c, pid_t pid, char *const *data)
 {
 	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
 	struct procfs_mount mount;
 
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
-		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path))
+		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path) &&
+		    !is_data_dir(data, mount.path))
 			check_refuse(c, pid, -1, mount.path,
 				     "a file system mounted inside a data directory would not be migrated",
 				     "unmount it, or pass each of the neighbouring directories to --data "

@@ -24,6 +24,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
@@ -54,6 +55,7 @@ struct list {
 /* State of the current scan. It is global because nftw() passes no user argument. */
 static struct {
 	struct list *list;
+	int top;
 	size_t prefix;
 	int64_t began_ns;
 	bool silent; /* the file system does not update ctime on writes through a mapping */
@@ -116,7 +118,7 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 			 .mode = st->st_mode,
 			 .linked = !S_ISDIR(st->st_mode) && st->st_nlink > 1};
 
-	if (type == FTW_NS) /* removed since readdir() */
+	if (type == FTW_NS /* removed since readdir() */ || data_mount_hides(walk.top, relative_path(path)))
 		return 0;
 	/* An empty file has no page that a mapping could write. */
 	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode) && s.size);
@@ -162,6 +164,7 @@ static int scan_directory(const char *dir, struct list *l)
 		list_free(l);
 		clock_gettime(CLOCK_REALTIME, &now);
 		walk = (typeof(walk)){.list = l,
+				      .top = fd,
 				      .prefix = strlen(top),
 				      .began_ns = ns(&now),
 				      .silent = fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC};

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data_int.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SANDBOX "/run" /* exists on every node; the tmpfs mounted on it is private to tar */
@@ -211,6 +212,7 @@ static int create(struct data_tar *t, char *const argv[], int in, const char *ar
 int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 {
 	char *const all[] = {CREATE, ".", NULL};
+	char *const all_of_mount[] = {CREATE, "--anchored", "--exclude=./" DATA_INSIDE, ".", NULL};
 	char *const some[] = {CREATE,		"--null",	  "--verbatim-files-from",
 			      "--no-recursion", "--files-from=-", NULL};
 	_close_ int in = names ? open(names, O_RDONLY | O_CLOEXEC) : -1;
@@ -227,6 +229,7 @@ int data_tar_create_except(struct data_tar *t, const char *archive, int omitted)
 	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", NULL};
 
 	return create(t, argv, omitted, archive);
+	return run(names ? some : data_mount_hides(t->dir, DATA_INSIDE) ? all_of_mount : all, t, in, out);
 }
 
 int data_tar_create_empty(const char *archive)

@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 
 #include "ckpt/datastream/attributes.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 
@@ -122,7 +123,8 @@ static int count_entries(int path_fd, uint64_t *n)
 	struct stat st;
 
 	for (*n = 0; dir && (e = readdir(dir));)
-		*n += fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISSOCK(st.st_mode);
+		*n += fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISSOCK(st.st_mode) &&
+		      !data_mount_hides(fd, e->d_name);
 	return fd < 0 ? fd : 0;
 }
 

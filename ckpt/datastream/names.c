@@ -11,6 +11,7 @@
 
 #include "bpf/migrate/file_writes.h"
 #include "ckpt/datastream/sender.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
@@ -220,7 +221,7 @@ static int examine(struct dir *d, struct node *dir, int dir_fd, const char *text
 
 	d->sender->examined++;
 	send_tick(d->sender);
-	if (is_untouched(d, name, dir_fd))
+	if (is_untouched(d, name, dir_fd) || (!name && data_mount_hides(dir_fd, text)))
 		return 0;
 	fd = file_open_below(dir_fd, text, O_PATH);
 	err = fd < 0 ? fd : names_identify(d, fd, &id, &st);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ckpt/datastream/sender.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 
 static int verify_entry(struct dir *d, int fd, char path[PATH_MAX]);
@@ -25,7 +26,7 @@ static int verify_children(struct dir *d, int path_fd, char path[PATH_MAX])
 	while (!err && (e = readdir(entries))) {
 		_close_ int child = -1;
 
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..") || data_mount_hides(fd, e->d_name))
 			continue;
 		if ((size_t)snprintf(path + len, PATH_MAX - len, "/%s", e->d_name) >= PATH_MAX - len)
 			return -ENAMETOOLONG;

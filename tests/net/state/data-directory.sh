@@ -255,19 +255,7 @@ on n1 netctl data forget other
 on n1 netctl migrate one n2
 on n1 netctl signal one KILL
 
-step "a mount point is refused as a data directory"
-assert_fails 125 on n1 sh -c 'mkdir /var/tmp/mounted && mount -t tmpfs none /var/tmp/mounted && ssi-run --data /var/tmp/mounted true' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'mount point.*below it'
-
-step "... also on the target node, which --dry-run reports"
-on n1 mkdir /var/tmp/there
-on n2 sh -c 'mkdir /var/tmp/there && mount -t tmpfs none /var/tmp/there'
-on n1 ssi-run --detach --name there --data /var/tmp/there sleep 1000
-assert_fails 1 on n1 netctl migrate there n2 --dry-run >"$TMP/out" 2>"$TMP/err"
-assert_match "$(cat "$TMP/out")" '^/var/tmp/there: n2: .*mount point'
-on n1 netctl signal there KILL
-
-step "... and so is a target location that is full, read-only or not a directory"
+step "a target location that is full, read-only or not a directory is refused"
 on n2 sh -c 'mkdir -p /srv/full /srv/fixed; touch /srv/file; mount -t tmpfs -o size=4k none /srv/full; mount -t tmpfs -o ro none /srv/fixed
 	echo >/srv/full/all'
 for place in "full: n2: No space left.*free some space" "fixed: n2: Read-only.*read-write" "file: n2: Not a directory"; do

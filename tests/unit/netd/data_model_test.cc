@@ -10,15 +10,30 @@
 #include <gtest/gtest.h>
 #include <map>
 #include <random>
+#include <sched.h>
 #include <string>
+#include <sys/mount.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 extern "C" {
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/netd/apps/data/data_task.h"
 }
 
 namespace fs = std::filesystem;
+
+/* The process ends instead of doing that many more renames, as in a crash. 0 disables this. */
+static int renames_until_crash;
+
+extern "C" int renameat2(int from, const char *old, int to, const char *name, unsigned int flags) noexcept
+{
+	if (renames_until_crash && !--renames_until_crash)
+		_exit(0);
+	return (int)syscall(SYS_renameat2, from, old, to, name, flags);
+}
 
 namespace {
 
@@ -29,22 +44,28 @@ enum Step { IDLE, ANNOUNCED, STAGED, SWAPPED, SWITCHED, RESUMED };
 
 class World {
       public:
-	explicit World(unsigned int seed) : random(seed)
+	/* With `mounts`, the directories of n1 and n2 are mount points. */
+	World(unsigned int seed, bool mounts) : random(seed), mounts(mounts)
 	{
 		char name[] = "/dev/shm/data-model-XXXXXX";
 
 		top = mkdtemp(name);
 		for (const char *node : NODES)
 			fs::create_directory(top + "/" + node);
-		fs::create_directory(dir("n1"));
+		for (const char *node : {"n1", "n2"}) {
+			fs::create_directory(dir(node));
+			EXPECT_TRUE(!mounts || mount("none", dir(node).c_str(), "tmpfs", 0, nullptr) == 0);
+		}
 		write(dir("n1"), latest);
-		fs::create_directory(dir("n2"));
 		write(dir("n2"), "own");
 		v.generation = 1;
 		data_entry_add(&v, "n1")->state = DATA_ARRIVED;
 	}
 	~World()
 	{
+		for (const char *node : NODES)
+			if (mounts)
+				umount(dir(node).c_str());
 		fs::remove_all(top);
 	}
 
@@ -84,6 +105,7 @@ class World {
 
       private:
 	std::mt19937 random;
+	const bool mounts;
 	std::string top, latest = "0", source, target, incoming;
 	std::map<std::string, std::string> left; /* the content of each node's copy when it was superseded */
 	struct data_value v = {};
@@ -95,6 +117,12 @@ class World {
 	{
 		return top + "/" + node + "/db";
 	}
+	std::string base(const std::string &node)
+	{
+		char path[PATH_MAX];
+
+		return data_mount_base(dir(node).c_str(), path);
+	}
 	const struct data_entry *entry(const std::string &node)
 	{
 		return data_entry(&v, node.c_str());
@@ -105,14 +133,29 @@ class World {
 	}
 	static void write(const std::string &at, const std::string &text)
 	{
-		std::ofstream(at + "/file") << text;
+		for (const char *name : {"/file", "/twin"})
+			std::ofstream(at + name) << text;
 	}
 	static std::string read(const std::string &at)
 	{
-		std::string text;
+		std::string text, twin;
 
 		std::ifstream(at + "/file") >> text;
-		return text;
+		std::ifstream(at + "/twin") >> twin;
+		return text == twin ? text : "mixed";
+	}
+
+	/* Runs a step on a mount point up to a random rename. */
+	template <typename Work> void crash_in(Work work)
+	{
+		const int renames = 1 + (int)(random() % 8);
+
+		if (fork() == 0) {
+			renames_until_crash = renames;
+			work();
+			_exit(0);
+		}
+		wait(nullptr);
 	}
 
 	/* A node that crashes after the work on its disk does not record it. */
@@ -125,7 +168,10 @@ class World {
 
 		if (step != IDLE || !data_task(entry(node)))
 			return;
-		ASSERT_EQ(0, data_task_run(entry(node), *dirs, current().c_str(), &identity));
+		if (crashes && mounts && random() % 4)
+			crash_in([&] { data_task_run(entry(node), *dirs, current().c_str(), &identity); });
+		else
+			ASSERT_EQ(0, data_task_run(entry(node), *dirs, current().c_str(), &identity));
 		if (!crashes)
 			data_task_done(&v, node.c_str(), identity);
 		for (int i = 0; i < DATA_ASIDES; i++)
@@ -179,7 +225,7 @@ class World {
 			return;
 		case ANNOUNCED:
 			close(data_copy_make(*dirs));
-			write(path + ".netssi/copy", incoming);
+			write(base(target) + ".netssi/copy", incoming);
 			break;
 		case STAGED:
 			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
@@ -209,8 +255,11 @@ class World {
 	{
 		std::string path = dir(target);
 		char *const dirs[] = {path.data(), nullptr};
+		char error[256];
 
-		if (step != IDLE && step < SWAPPED && random() % 2)
+		if (step == STAGED && mounts && random() % 2)
+			crash_in([&] { data_place_swap(dirs, error, sizeof(error)); });
+		else if (step != IDLE && step < SWAPPED && random() % 2)
 			data_place_roll_back(dirs);
 		if (step == SWITCHED && random() % 2)
 			data_place_settle(dirs);
@@ -234,29 +283,28 @@ class World {
 	{
 		SCOPED_TRACE(node);
 		ASSERT_EQ(DATA_NO_TASK, data_task(entry(node)));
-		ASSERT_FALSE(fs::exists(dir(node) + ".netssi"));
-		if (node != current() && fs::exists(dir(node))) {
+		ASSERT_FALSE(fs::exists(base(node) + ".netssi"));
+		if (node != current() &&
+		    (base(node) == dir(node) ? fs::exists(dir(node)) : read(dir(node)) != "")) {
 			ASSERT_EQ("own", read(dir(node))) << "an outdated copy has stayed at the path";
 		}
 		if (entry(node)->old) {
-			ASSERT_EQ(left[node], read(dir(node) + DATA_MOVED));
+			ASSERT_EQ(left[node], read(base(node) + DATA_MOVED));
 		}
 		if (node == "n2" && read(dir(node)) != "own") {
-			ASSERT_EQ("own", read(dir(node) + DATA_BEFORE)) << "the node's own data is lost";
+			ASSERT_EQ("own", read(base(node) + DATA_BEFORE)) << "the node's own data is lost";
 		}
 	}
 };
 
-} // namespace
-
-TEST(DataModel, NeverAnOldCopyAndAlwaysRecovered)
+void run_worlds(bool mounts)
 {
-	const unsigned int seeds = getenv("FULL") ? 300 : 30;
+	const unsigned int seeds = (getenv("FULL") ? 300 : 30) / (mounts ? 6 : 1);
 	unsigned int starts = 0, switchovers = 0, reverts = 0;
 
 	for (unsigned int seed = 1; seed <= seeds; seed++) {
 		SCOPED_TRACE("seed " + std::to_string(seed));
-		World world(seed);
+		World world(seed, mounts);
 
 		for (int i = 0; i < 400; i++)
 			ASSERT_NO_FATAL_FAILURE(world.act());
@@ -268,6 +316,20 @@ TEST(DataModel, NeverAnOldCopyAndAlwaysRecovered)
 	EXPECT_GT(starts, 3 * seeds);
 	EXPECT_GT(switchovers, 3 * seeds);
 	EXPECT_GT(reverts, seeds / 3);
+}
+
+} // namespace
+
+TEST(DataModel, NeverAnOldCopyAndAlwaysRecovered)
+{
+	run_worlds(false);
+}
+
+TEST(DataModel, MountPointsSurviveACrashAtAnyRename)
+{
+	if (unshare(CLONE_NEWNS) < 0 || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) < 0)
+		GTEST_SKIP() << "needs root";
+	run_worlds(true);
 }
 
 TEST(DataRecord, NamesAreOrderedByTheirLastUse)

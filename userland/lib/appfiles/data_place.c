@@ -13,7 +13,7 @@
  *   DIR.before-N          the same, if DIR.before already existed
  *
  * From the swap until it is decided which node runs the application, the new content has the xattr
- * DATA_UNSETTLED.
+ * DATA_UNSETTLED. If DIR is a mount point, all these files are next to its stand-in (data_mount.h).
  *
  * The parent directory may belong to a user, who can change it at any time. Each step therefore resolves
  * the path again, follows only root-owned symlinks, and verifies the owner and mode of DIR.netssi. Only the
@@ -32,6 +32,7 @@
 #include <unistd.h>
 
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/proto/layer_path.h"
 #include "userland/lib/util/cleanup.h"
@@ -50,7 +51,8 @@
 #define LOCK_FILE "/run/netssi/data.lock"
 
 struct place {
-	int above; /* parent directory of DIR */
+	int top;   /* DIR if it is a mount point, or else -1 */
+	int above; /* parent directory of DIR, or of its stand-in */
 	int own;   /* DIR.netssi, or -1 */
 	const char *name;
 	char holder[NAME_MAX + 1], moved[NAME_MAX + 1], before[NAME_MAX + 1];
@@ -58,27 +60,41 @@ struct place {
 
 static void place_close(struct place *p)
 {
-	if (p->own >= 0)
-		close(p->own);
-	if (p->above >= 0)
-		close(p->above);
+	close_fd(&p->own);
+	close_fd(&p->above);
+	close_fd(&p->top);
 }
 
 #define _place_ _cleanup_(place_close) struct place
 
+static int open_above(struct place *p, const char *dir, bool make)
+{
+	char above[PATH_MAX];
+	_close_ int top = -1;
+
+	p->name = strrchr(dir, '/') + 1;
+	snprintf(above, sizeof(above), "%.*s", (int)(p->name - dir), dir);
+	if (!data_mount_is(dir))
+		return safe_path_open(above, make);
+	p->name = DATA_STAND_IN;
+	top = safe_path_open(dir, false);
+	if (top < 0)
+		return top;
+	p->top = openat(top, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return p->top < 0 ? -errno : data_mount_open_inside(p->top, make);
+}
+
 /* Returns 0 or -errno. On -ENOENT, DIR.netssi does not exist but the other fields are usable. */
 static int place_open(struct place *p, const char *dir, bool make)
 {
-	char above[PATH_MAX];
 	struct stat st;
 
-	*p = (struct place){.above = -1, .own = -1, .name = strrchr(dir, '/') + 1};
-	snprintf(above, sizeof(above), "%.*s", (int)(p->name - dir), dir);
+	*p = (struct place){.top = -1, .own = -1};
+	p->above = open_above(p, dir, make);
 	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX, p->name) >= NAME_MAX - 2)
 		return -ENAMETOOLONG;
 	snprintf(p->moved, sizeof(p->moved), "%.*s" DATA_MOVED, NAME_MAX - 8, p->name);
 	snprintf(p->before, sizeof(p->before), "%.*s" DATA_BEFORE, NAME_MAX - 8, p->name);
-	p->above = safe_path_open(above, make);
 	if (p->above < 0)
 		return p->above;
 	if (make && mkdirat(p->above, p->holder, 0700) < 0)
@@ -87,6 +103,17 @@ static int place_open(struct place *p, const char *dir, bool make)
 	if (p->own < 0)
 		return -errno;
 	return fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) ? -EPERM : 0;
+}
+
+/* A step that renames DIR is enclosed by these two. They do nothing unless DIR is a mount point. */
+static int gather(const struct place *p)
+{
+	return p->top < 0 ? 0 : data_mount_gather(p->top, p->above);
+}
+
+static int spread(const struct place *p)
+{
+	return p->top < 0 || p->above < 0 ? 0 : data_mount_spread(p->top, p->above);
 }
 
 /*
@@ -109,7 +136,7 @@ static int sync_parent(const struct place *p, const char *dir)
 
 	if (image_is_layer(dir)) /* a writable layer does not survive a crash in any case */
 		return 0;
-	return fd < 0 || fsync(fd) < 0 ? -errno : 0;
+	return fd < 0 || (p->top < 0 ? fsync(fd) : syncfs(fd)) < 0 ? -errno : 0;
 }
 
 static mode_t type_at(int above, const char *name)
@@ -140,7 +167,21 @@ static uint64_t identity_at(int above, const char *name)
 
 uint64_t data_place_identity(const char *dir)
 {
-	return identity_at(AT_FDCWD, dir);
+	char path[PATH_MAX];
+	const char *base = data_mount_base(dir, path);
+	const mode_t stand_in = base == dir ? 0 : type_at(AT_FDCWD, base);
+
+	if (base == dir)
+		return identity_at(AT_FDCWD, dir);
+	if (stand_in == S_IFLNK)
+		return 0;
+	return identity_at(AT_FDCWD, dir) ^ data_mount_copy_id(AT_FDCWD, stand_in ? base : dir);
+}
+
+/* Identifies the content of the staging copy. That of a mount point passes through several directories. */
+static uint64_t copy_identity(const struct place *p)
+{
+	return p->top < 0 ? identity_at(p->own, COPY) : data_mount_copy_id(p->own, COPY);
 }
 
 /* ---- old content ---- */
@@ -196,15 +237,17 @@ static bool is_exchanged(const struct place *p)
 
 	if (readlinkat(p->own, EXCHANGED, mark, sizeof(mark) - 1) < 0)
 		return errno == EINVAL;
-	return strtoull(mark, NULL, 16) != identity_at(p->own, COPY);
+	return strtoull(mark, NULL, 16) != copy_identity(p);
 }
 
 /*
  * Disposes of the content that the swap took out of DIR. This node's own data is kept. A symlink, an empty
- * directory or the remains of an interrupted migration are dropped.
+ * directory, a new file system or the remains of an interrupted migration are dropped.
  */
 static int keep_old(const struct place *p)
 {
+	if (p->top >= 0 && type_at(p->own, COPY) == S_IFDIR)
+		unlinkat(p->own, COPY "/lost+found", AT_REMOVEDIR);
 	if (type_at(p->own, COPY) != S_IFDIR || is_unsettled(p->own, COPY) ||
 	    unlinkat(p->own, COPY, AT_REMOVEDIR) == 0)
 		return 0;
@@ -244,18 +287,33 @@ void data_place_forget(char *const *dirs)
 
 bool data_place_aside(const char *dir, int n, char path[PATH_MAX])
 {
-	return snprintf(path, PATH_MAX, "%s" STAGING_SUFFIX "-%d", dir, n) < PATH_MAX &&
+	char base[PATH_MAX];
+
+	return snprintf(path, PATH_MAX, "%s" STAGING_SUFFIX "-%d", data_mount_base(dir, base), n) <
+		       PATH_MAX &&
 	       type_at(AT_FDCWD, path);
+}
+
+void data_place_tidy(const char *dir)
+{
+	_close_ int lock = data_mount_is(dir) ? lock_path(dir) : -1;
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.top >= 0 && p.above >= 0)
+		unlinkat(p.top, DATA_INSIDE, AT_REMOVEDIR);
 }
 
 void data_place_remove(char *const *dirs)
 {
 	char aside[PATH_MAX];
 
-	for (; dirs && *dirs; dirs++)
+	for (; dirs && *dirs; dirs++) {
 		for (int i = 0; i < DATA_ASIDES; i++)
 			if (data_place_aside(*dirs, i, aside))
 				remove_tree(aside);
+		data_place_tidy(*dirs);
+	}
 }
 
 /* ---- incoming content ---- */
@@ -338,12 +396,15 @@ static int swap_one(const char *dir)
 	if (err < 0 || copy < 0)
 		return err ?: copy;
 	fsetxattr(copy, DATA_UNSETTLED, "", 0, 0); /* some file systems lack xattrs */
-	snprintf(mark, sizeof(mark), "%" PRIx64, identity_at(p.own, COPY));
+	err = p.top < 0 ? 0 : data_mount_new_copy_id(copy) ?: gather(&p);
+	if (err < 0)
+		return err;
+	snprintf(mark, sizeof(mark), "%" PRIx64, copy_identity(&p));
 	if (symlinkat(mark, p.own, EXCHANGED) < 0)
 		return -errno;
 	if (renameat2(p.own, COPY, p.above, p.name, RENAME_EXCHANGE) == 0 ||
 	    (errno == ENOENT && renameat2(p.own, COPY, p.above, p.name, RENAME_NOREPLACE) == 0))
-		return 0;
+		return spread(&p);
 	err = -errno;
 	unlinkat(p.own, EXCHANGED, 0);
 	return err;
@@ -352,14 +413,19 @@ static int swap_one(const char *dir)
 /* Reverses swap_one(). The staging copy is absent if DIR did not exist before. */
 static int swap_back(const struct place *p)
 {
+	int err;
+
 	/* An application may have run on a directory that release 0.2 has settled. */
 	if (!is_exchanged(p) || (type_at(p->own, EXCHANGED) == S_IFREG && !is_unsettled(p->above, p->name)))
-		return 0;
+		return spread(p);
+	err = gather(p);
+	if (err < 0)
+		return err;
 	if (renameat2(p->own, COPY, p->above, p->name, RENAME_EXCHANGE) < 0 &&
 	    (errno != ENOENT || (renameat(p->above, p->name, p->own, COPY) < 0 && errno != ENOENT)))
 		return -errno;
 	unlinkat(p->own, EXCHANGED, 0);
-	return 0;
+	return spread(p);
 }
 
 /* A program may have started to use a directory during pre-copy, which follows the target's check. */
@@ -387,10 +453,8 @@ int data_place_swap(char *const *dirs, char *error, size_t size)
 	if (!err)
 		return 0;
 	snprintf(error, size, "cannot replace %s: %s%s", dirs[i - 1], strerror(-err),
-		 err == -EBUSY ? "; it is a mount point: use a subdirectory instead"
-		 : err == -EXDEV
-			 ? "; it is in the lower layer of an overlay: replace it with a copy of itself"
-			 : "");
+		 err == -EXDEV ? "; it is in the lower layer of an overlay: replace it with a copy of itself"
+			       : "");
 	for_each_staged(dirs, swap_back, false);
 	return err;
 }
@@ -413,7 +477,10 @@ void data_place_settle(char *const *dirs)
 
 bool data_place_unsettled(const char *dir)
 {
-	return is_unsettled(AT_FDCWD, dir);
+	char path[PATH_MAX];
+	const char *base = data_mount_base(dir, path);
+
+	return is_unsettled(AT_FDCWD, dir) || (base != dir && type_at(AT_FDCWD, base) == S_IFDIR);
 }
 
 /*
@@ -431,23 +498,44 @@ static int commit(const struct place *p)
 	return err ?: drop_staging(p);
 }
 
+/* Completes an interrupted return, or reverses an interrupted departure. */
+static int finish_spreading(const char *dir)
+{
+	_close_ int lock = data_mount_is(dir) ? lock_path(dir) : -1;
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.top < 0 || p.above < 0 || type_at(p.above, p.name) != S_IFDIR)
+		return 0;
+	return spread(&p) ?: sync_parent(&p, dir);
+}
+
 int data_place_commit(char *const *dirs)
 {
-	return for_each_staged(dirs, commit, true);
+	int err = 0;
+
+	for (char *const *dir = dirs; dir && *dir; dir++)
+		err = finish_spreading(*dir) ?: err;
+	return err ?: for_each_staged(dirs, commit, true);
 }
 
 /* ---- source node, after the migration ---- */
 
-/* A full disk has no space for the link. The path is then left empty, which is just as safe. */
+/*
+ * A full disk has no space for the link. The path is then left empty, which is just as safe. A mount point cannot
+ * be absent, so it needs the link.
+ */
 static int replace_with_link(const struct place *p, const char *link)
 {
-	int err = drop_moved(p);
+	const int err = drop_moved(p) ?: gather(p);
+	const bool linked = !err && symlinkat(link, p->above, p->moved) == 0;
 
-	if (err < 0)
-		return err;
-	err = renameat2(p->above, p->name, p->above, p->moved,
-			symlinkat(link, p->above, p->moved) == 0 ? RENAME_EXCHANGE : RENAME_NOREPLACE);
-	return err < 0 ? -errno : 0;
+	if (err < 0 || (!linked && p->top >= 0))
+		return err ?: -errno;
+	return renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) <
+			       0
+		       ? -errno
+		       : 0;
 }
 
 int data_place_leave(const char *dir, uint64_t identity, const char *node)
@@ -456,15 +544,24 @@ int data_place_leave(const char *dir, uint64_t identity, const char *node)
 	_free_ char *link = NULL;
 	_place_ p;
 	const bool staged = place_open(&p, dir, false) == 0;
-	const uint64_t found = identity_at(p.above, p.name);
+	const uint64_t found = p.top < 0 ? identity_at(p.above, p.name) : data_place_identity(dir);
 
-	if (p.above < 0)
-		return p.above == -ENOENT ? 0 : p.above;
+	if (p.above < 0 && p.above != -ENOENT)
+		return p.above;
 	if (!found || (identity && found != identity))
 		return 0;
+	if (p.above < 0 && (p.above = data_mount_open_inside(p.top, true)) < 0)
+		return p.above;
 	if (asprintf(&link, "%s:%s", node, dir) < 0)
 		return -ENOMEM;
 	return (staged ? commit(&p) : 0) ?: replace_with_link(&p, link) ?: sync_parent(&p, dir);
+}
+
+bool data_place_link(const char *dir, char *node)
+{
+	char base[PATH_MAX];
+
+	return data_dirs_link(data_mount_base(dir, base), node);
 }
 
 /* Does nothing if DIR.netssi exists, because the application is then migrating back to this node. */
@@ -472,9 +569,9 @@ static void update_link(const char *dir, const char *node)
 {
 	_close_ int lock = lock_path(dir);
 	char link[PATH_MAX], last[DATA_LINK_MAX];
-	_place_ p = {.above = -1, .own = -1};
+	_place_ p = {.top = -1, .above = -1, .own = -1};
 
-	if (!data_dirs_link(dir, last) || strcmp(last, node) == 0 ||
+	if (!data_place_link(dir, last) || strcmp(last, node) == 0 ||
 	    snprintf(link, sizeof(link), "%s:%s", node, dir) >= (int)sizeof(link) ||
 	    place_open(&p, dir, true) < 0)
 		return;
@@ -506,22 +603,31 @@ int data_place_protect(const char *dir)
 }
 
 /* Someone may have created another DIR in the meantime, which is kept like this node's own data. */
+static int bring_back(const struct place *p)
+{
+	const int err = gather(p);
+
+	if (err < 0)
+		return err;
+	if (type_at(p->above, p->name) == S_IFLNK)
+		unlinkat(p->above, p->name, 0);
+	else if (unlinkat(p->above, p->name, AT_REMOVEDIR) < 0)
+		keep(p, p->above, p->name);
+	return renameat2(p->above, p->moved, p->above, p->name, RENAME_NOREPLACE) < 0 ? -errno : spread(p);
+}
+
 int data_place_return(const char *dir)
 {
 	_close_ int lock = lock_path(dir);
 	_place_ p;
+	int err;
 
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above;
-	if (type_at(p.above, p.moved) == S_IFDIR) {
-		if (type_at(p.above, p.name) == S_IFLNK)
-			unlinkat(p.above, p.name, 0);
-		else if (unlinkat(p.above, p.name, AT_REMOVEDIR) < 0)
-			keep(&p, p.above, p.name);
-		if (renameat2(p.above, p.moved, p.above, p.name, RENAME_NOREPLACE) < 0)
-			return -errno;
-	}
+	err = type_at(p.above, p.moved) == S_IFDIR ? bring_back(&p) : 0;
+	if (err < 0)
+		return err;
 	lremovexattr(dir, PROTECTED);
 	return sync_parent(&p, dir);
 }
@@ -535,7 +641,7 @@ int data_place_prune(const char *dir)
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above == -ENOENT ? 0 : p.above;
-	if (data_dirs_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
+	if (data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
 		return -errno;
 	return set_aside(&p, p.moved);
 }

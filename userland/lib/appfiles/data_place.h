@@ -32,7 +32,7 @@
 
 /*
  * Returns a number that distinguishes a directory from any other that takes its path, also after a reboot.
- * Returns 0 if `dir` is not a directory.
+ * Returns 0 if `dir` is not a directory, or is a mount point whose content has migrated.
  */
 uint64_t data_place_identity(const char *dir);
 
@@ -63,6 +63,8 @@ void data_place_forget(char *const *dirs);
  * already replaced DIR with the current copy.
  */
 int data_place_leave(const char *dir, uint64_t identity, const char *node);
+/* Like data_dirs_link(), but also finds the link of a mount point. */
+bool data_place_link(const char *dir, char *node);
 void data_place_point(char *const *dirs, const char *node);
 /* Makes later migrations keep DIR.moved as DIR.before instead of deleting it. */
 int data_place_protect(const char *dir);
@@ -72,5 +74,7 @@ int data_place_prune(const char *dir);
 /* Builds the path DIR.netssi-N and returns true if it exists. */
 bool data_place_aside(const char *dir, int n, char path[PATH_MAX]);
 void data_place_remove(char *const *dirs);
+/* Removes DIR/.netssi of a mount point if it is empty. data_place_remove() includes this. */
+void data_place_tidy(const char *dir);
 
 #endif

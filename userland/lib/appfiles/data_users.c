@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -71,12 +72,17 @@ static bool leads_through(const struct statx *dir, char *path, size_t skip)
 	return false;
 }
 
-/* A container has the directory under another path, which is valid only below the root of its processes. */
+/*
+ * A container has the directory under another path, which is valid only below the root of its processes. A mount
+ * point also contains netssi's own files, which stay where they are.
+ */
 static bool is_inside(const struct search *s, pid_t pid, const char *name)
 {
 	char path[LINK_SIZE + PATH_MAX];
 	size_t root = (size_t)snprintf(path, sizeof(path), "/proc/%d/root", pid);
 
+	if (strstr(name, "/" DATA_INSIDE "/" DATA_STAND_IN "."))
+		return false;
 	snprintf(path + root, sizeof(path) - root, "%s", name);
 	if (leads_through(&s->dir, path, root))
 		return true;

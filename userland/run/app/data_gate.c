@@ -26,9 +26,12 @@ static char *gate_path(void)
 /* The directories are already in the lock file, so at least one of two concurrent starts detects an overlap. */
 static bool refuse_local(const char *dir)
 {
-	char other[NAME_MAX + 1];
+	char other[NAME_MAX + 1], node[DATA_LINK_MAX];
 
-	if (!data_place_identity(dir))
+	if (data_place_link(dir, node))
+		run_say("error: --data %s: its content has migrated to %s; start the application there", dir,
+			node);
+	else if (!data_place_identity(dir))
 		run_say("error: --data %s: No such file or directory; create it", dir);
 	else if (data_place_unsettled(dir))
 		run_say("error: --data %s: " DATA_UNSETTLED_REASON "; " DATA_UNSETTLED_REMEDY, dir);

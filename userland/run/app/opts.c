@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/json_fields.h"
@@ -318,18 +319,28 @@ static int set_user(struct run_opts *o)
 	return o->groups ? 0 : -1;
 }
 
+/* netd, which has the mounts of PID 1, must treat the directory in the same way as the supervisor. */
+static bool is_plain_on_node(const char *dir)
+{
+	char path[PATH_MAX + 16];
+
+	snprintf(path, sizeof(path), "/proc/1/root%s", dir);
+	return access("/proc/1/root/", F_OK) == 0 && !data_mount_is(path);
+}
+
 /* Returns the reason why `dir` cannot be a data directory, or NULL if it can. */
 static const char *check_data_dir(const char *dir)
 {
-	struct statx sx;
 	struct stat st;
 
 	if (data_dirs_shared(dir))
 		return "this is a system directory; choose a directory that only this program uses";
 	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
 		return "not a directory; create it";
-	if (statx(AT_FDCWD, dir, 0, STATX_TYPE, &sx) == 0 && (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
-		return "a mount point cannot be replaced during migration; choose a directory below it";
+	if (data_mount_is(dir) && is_plain_on_node(dir))
+		return "it is a mount point only in this mount namespace; run ssi-run outside that namespace";
+	if (!data_mount_is_usable(dir))
+		return DATA_MOUNT_REASON "; " DATA_MOUNT_REMEDY;
 	return NULL;
 }
 

@@ -45,12 +45,13 @@ static bool selects(const struct command *c, const struct data_value *v)
 static json_t *row(const struct data_value *v, const char *node, const char *suffix, const char *state,
 		   uint64_t generation, uint64_t since_ms, json_t *look)
 {
+	const char *path = field_string(look, "path"); /* a mount point has its other copies inside */
 	json_t *earlier = json_array();
 
 	for (int i = 1; i < DATA_NAMES && *v->names[i]; i++)
 		json_array_append_new(earlier, json_string(v->names[i]));
 	return json_pack("{ss ss ss ss+ ss so sO? so so}", "app", v->names[0], "dir", v->path, "node", node,
-			 "path", v->path, suffix, "state", state, "generation",
+			 "path", path ?: v->path, path ? "" : suffix, "state", state, "generation",
 			 generation ? json_integer((json_int_t)generation) : json_null(), "bytes",
 			 json_object_get(look, "bytes"), "since", ctl_time(since_ms), "earlier_apps",
 			 earlier);

@@ -52,7 +52,7 @@ int data_settle_error(const char *dir);
  *   unsettled      true if an interrupted migration has left the directory
  *   link, link_ms  for a link to another node: that node, and the link's Unix time
  *   bytes          only with `sizes`, and only if counting was quick enough
- *   moved, before  {"bytes"?,"ms"} if DIR.moved or DIR.before exists
+ *   moved, before  {"path","bytes"?,"ms"} if DIR.moved or DIR.before exists
  *   before-N       the same for DIR.before-N
  */
 void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen), void *arg);

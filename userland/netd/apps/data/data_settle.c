@@ -95,14 +95,47 @@ static void on_recorded(void *arg, int status, uint64_t index)
 	settle_in(status ? RETRY_MS : 0);
 }
 
+/* Tidying waits for the lock of the directory, so it must not run in the event loop. */
+struct tidying {
+	uv_work_t work;
+	uv_loop_t *loop;
+	char dir[PATH_MAX];
+};
+
+static void tidy(uv_work_t *work)
+{
+	data_place_tidy(((struct tidying *)work)->dir);
+}
+
+static void on_tidied(uv_work_t *work, int status)
+{
+	free(work);
+}
+
+static void on_aside_removed(void *arg, const struct spawn_result *result)
+{
+	struct tidying *t = arg;
+
+	uv_queue_work(t->loop, &t->work, tidy, on_tidied);
+}
+
 /* Deleting a copy can take minutes, for which no start should wait. */
 static void remove_asides(struct task *t)
 {
 	char aside[PATH_MAX], *argv[] = {"rm", "-rf", "--one-file-system", "--", aside, NULL};
 
-	for (int i = 0; i < DATA_ASIDES; i++)
-		if (t->asides & 1U << i && data_place_aside(t->dir, i, aside))
-			spawn(t->netd->loop, &(struct spawn){.argv = argv}, NULL);
+	for (int i = 0; i < DATA_ASIDES; i++) {
+		struct tidying *then;
+
+		if (!(t->asides & 1U << i) || !data_place_aside(t->dir, i, aside))
+			continue;
+		then = must(malloc(sizeof(*then)));
+		then->loop = t->netd->loop;
+		strcpy(then->dir, t->dir);
+		if (spawn(then->loop, &(struct spawn){.argv = argv, .done = on_aside_removed, .arg = then},
+			  NULL) < 0)
+			free(then);
+	}
 }
 
 static void run_task(uv_work_t *work)

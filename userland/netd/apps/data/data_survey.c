@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "data_int.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/peers/peer.h"
@@ -52,7 +53,7 @@ static json_t *look_beside(const struct survey *s, const char *dir, const char *
 	snprintf(path, sizeof(path), "%s%s", dir, suffix);
 	if (lstat(path, &st) < 0 || !S_ISDIR(st.st_mode))
 		return NULL;
-	return json_pack("{so* sI}", "bytes", count_bytes(s, path), "ms", ms_of(st.st_ctim));
+	return json_pack("{ss so* sI}", "path", path, "bytes", count_bytes(s, path), "ms", ms_of(st.st_ctim));
 }
 
 /* Adds DIR.before and each DIR.before-N. */
@@ -79,18 +80,19 @@ static json_t *look_at(const struct survey *s, const char *dir)
 {
 	const uint64_t identity = data_place_identity(dir);
 	json_t *look = json_object();
-	char node[DATA_LINK_MAX];
+	char node[DATA_LINK_MAX], stand_in[PATH_MAX];
+	const char *base = data_mount_base(dir, stand_in);
 	struct stat st;
 
 	if (identity)
 		json_object_update_new(look,
 				       json_pack("{sI sb so*}", "identity", (json_int_t)identity, "unsettled",
 						 data_place_unsettled(dir), "bytes", count_bytes(s, dir)));
-	else if (data_dirs_link(dir, node) && lstat(dir, &st) == 0)
+	else if (data_dirs_link(base, node) && lstat(base, &st) == 0)
 		json_object_update_new(look,
 				       json_pack("{ss sI}", "link", node, "link_ms", ms_of(st.st_mtim)));
-	json_object_set_new(look, "moved", look_beside(s, dir, DATA_MOVED));
-	look_at_kept(s, dir, look);
+	json_object_set_new(look, "moved", look_beside(s, base, DATA_MOVED));
+	look_at_kept(s, base, look);
 	return look;
 }
 

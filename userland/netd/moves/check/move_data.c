@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 
 #include "move_check.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_users.h"
@@ -25,7 +26,7 @@
 
 /* ---- the file system ---- */
 
-/* The nearest existing ancestor of a directory. The copy is assembled there, next to its final location. */
+/* The place where the copy is assembled: the nearest existing ancestor of a directory, or a mount point itself. */
 struct parent {
 	char path[PATH_MAX];
 	struct stat st;
@@ -36,7 +37,7 @@ static void find_parent(const char *dir, struct parent *p)
 {
 	char *slash;
 
-	snprintf(p->path, sizeof(p->path), "%s", dir);
+	snprintf(p->path, sizeof(p->path), "%s%s", dir, data_mount_is(dir) ? "/" : "");
 	do {
 		slash = strrchr(p->path, '/');
 		slash[slash == p->path] = '\0'; /* keep the leading "/" */
@@ -151,16 +152,10 @@ static void check_unused(json_t *refusals, const char *dir, const char *app)
 	}
 }
 
-static void check_not_mounted(json_t *refusals, const char *dir)
+static void check_mount_point(json_t *refusals, const char *dir)
 {
-	struct statx sx;
-
-	if (statx(AT_FDCWD, dir, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &sx) == 0 &&
-	    (sx.stx_attributes & STATX_ATTR_MOUNT_ROOT))
-		move_refuse(refusals, dir,
-			    "unmount it on the target node, or start the application with --data for a "
-			    "subdirectory",
-			    "a --data directory is a mount point on the target node and cannot be replaced");
+	if (!data_mount_is_usable(dir))
+		move_refuse(refusals, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
 }
 
 /* A link can name the next node only in a cluster whose table of data directories is not yet in use. */
@@ -169,7 +164,7 @@ static void check_current(json_t *refusals, const char *dir, json_t *recorded)
 	const uint64_t identity = data_place_identity(dir), wanted = (uint64_t)json_integer_value(recorded);
 	char node[DATA_LINK_MAX], reason[128];
 
-	if (data_dirs_link(dir, node)) {
+	if (data_place_link(dir, node)) {
 		snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
 		move_refuse(refusals, dir, "start the application on that node", reason);
 	} else if (!identity) {
@@ -224,7 +219,7 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 		if (check_writable(refusals, &p))
 			check_space(d, i, &p, refusals);
 		check_features(d, dir, &p, notes);
-		check_not_mounted(refusals, dir);
+		check_mount_point(refusals, dir);
 	}
 	check_linked_directories(refusals, d->files);
 }
@@ -238,7 +233,7 @@ bool move_data_would_work(const char *dir)
 	find_parent(dir, &p);
 	check_unused(refusals, dir, "");
 	check_writable(refusals, &p);
-	check_not_mounted(refusals, dir);
+	check_mount_point(refusals, dir);
 	works = !json_array_size(refusals);
 	json_decref(refusals);
 	return works;

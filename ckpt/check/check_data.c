@@ -212,6 +212,8 @@ static void walk_directory(const char *name, const char *real)
 /* The walk itself would put events into the application's fanotify group. */
 static void check_directory(const char *name, const char *real)
 {
+	if (data_mount_is_tampered(real))
+		check_refuse(&survey.check, 0, -1, real, DATA_TAMPERED_REASON, DATA_TAMPERED_REMEDY);
 	switch (data_watch_find(survey.check.pids, real)) {
 	case DATA_UNWATCHED:
 		walk_directory(name, real);

@@ -221,7 +221,11 @@ int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 		snprintf(t->why, sizeof(t->why), "%s", strerror(errno));
 		return -errno;
 	}
-	return create(t, names ? some : all, in, archive);
+	return create(t,
+		      names				      ? some
+		      : data_mount_hides(t->dir, DATA_INSIDE) ? all_of_mount
+							      : all,
+		      in, archive);
 }
 
 int data_tar_create_except(struct data_tar *t, const char *archive, int omitted)
@@ -229,7 +233,6 @@ int data_tar_create_except(struct data_tar *t, const char *archive, int omitted)
 	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", NULL};
 
 	return create(t, argv, omitted, archive);
-	return run(names ? some : data_mount_hides(t->dir, DATA_INSIDE) ? all_of_mount : all, t, in, out);
 }
 
 int data_tar_create_empty(const char *archive)

@@ -17,12 +17,12 @@
 #include <sys/fanotify.h>
 
 #include "ckpt/datastream/sender.h"
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/file_writes.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/clock.h"
 #include "userland/lib/util/fnv.h"
 
 #define SAME_TIME_NS 1000000000LL /* file timestamps are coarse */
@@ -45,10 +45,11 @@ static int64_t ctime_ns(const struct stat *st)
 	return st->st_ctim.tv_sec * 1000000000LL + st->st_ctim.tv_nsec;
 }
 
-void changes_note(struct node *n, const struct stat *st)
+/* A mapping that began during this pass may be unknown, and its further writes leave the ctime unchanged. */
+void changes_note(const struct dir *d, struct node *n, const struct stat *st)
 {
 	n->ctime_ns = ctime_ns(st);
-	n->recent = n->ctime_ns + SAME_TIME_NS > clock_read_ns(CLOCK_REALTIME);
+	n->recent = n->ctime_ns + SAME_TIME_NS > d->sender->began_ns;
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
@@ -90,12 +91,25 @@ static void stop_trusting(struct data_sender *s)
 		d->untracked = true;
 }
 
+/*
+ * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
+ * Other paths are not looked up, because an unreachable file server would block that.
+ */
+static void note_by_path(struct dir *d, const char *mapped, bool writable)
+{
+	char stored[PATH_MAX];
+	const char *path = image_node_path(mapped, stored);
+	struct stat st;
+
+	if ((path == stored || (d->fs_type == OVERLAYFS_SUPER_MAGIC && data_dirs_overlap(path, d->name))) &&
+	    lstat(path, &st) == 0)
+		note_mapping(d->sender, file_key(d->device, st.st_ino), writable);
+}
+
 static void find_mappings_of(struct data_sender *s, pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
-	char stored[PATH_MAX];
-	struct stat st;
 
 	while (procfs_next_map(&maps, &map)) {
 		const bool writable = procfs_map_writes_file(&map);
@@ -105,10 +119,8 @@ static void find_mappings_of(struct data_sender *s, pid_t pid)
 		if (strncmp(map.path, "/[aio]", 6) == 0)
 			stop_trusting(s);
 		note_mapping(s, file_key(map.device, map.inode), writable);
-		/* The writable layer of an image has other inodes than the overlay that the program maps. */
-		if (image_node_path(map.path, stored) == stored && lstat(stored, &st) == 0)
-			for_each_dir(d, s)
-				note_mapping(s, file_key(d->device, st.st_ino), writable);
+		for_each_dir(d, s)
+			note_by_path(d, map.path, writable);
 	}
 }
 

@@ -136,7 +136,8 @@ static int put_node(struct dir *d, struct node *n)
 		return -ESTALE;
 	if (fd < 0)
 		return send_fail(d, path, fd);
-	changes_note(n, &st);
+	if (n->type != S_IFREG || n->pending.all || !n->size || !st.st_size)
+		changes_note(d, n, &st);
 	open.len = (uint32_t)strlen(path) + 1;
 	open.b = (uint64_t)st.st_size;
 	err = n->type == S_IFREG ? put_changes(&f, n, open, path) : wire_put(d->sender, open, path);

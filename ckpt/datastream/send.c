@@ -158,6 +158,8 @@ static int sweep(struct data_sender *s, uint64_t *compared)
 		if (err || !takes_part(d))
 			continue;
 		err = names_send(d);
+		/* A directory that was renamed during the walk is still unread. */
+		d->missed |= d->walking && !TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]);
 		d->walking = false;
 		*compared += suspected_bytes(d);
 		err = err ?: content_send(d);
@@ -224,6 +226,8 @@ static int run_pass(struct data_sender *s)
 int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
 {
 	s->pass = pass;
+	s->began_ns = clock_read_ns(CLOCK_REALTIME);
+	s->reported_ms = monotonic_ms();
 	return result(s, run_pass(s), error);
 }
 

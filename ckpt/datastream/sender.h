@@ -45,6 +45,7 @@ struct data_sender {
 	uint16_t n;
 	enum data_pass pass;
 	char error[CKPT_ERROR_MAX]; /* the first error */
+	int64_t began_ns;	    /* CLOCK_REALTIME before this pass looked for mappings */
 	int64_t collected_ms, reported_ms;
 	uint64_t in_progress;	   /* the expected bytes of the current file that are still to be read */
 	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */
@@ -102,8 +103,8 @@ void changes_find_mappings(struct data_sender *s);
 void changes_suspect_mapped(struct dir *d);
 /* Returns true if a walk that finds this state must compare the file. */
 bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st);
-/* Records the state of a node before it is read. */
-void changes_note(struct node *n, const struct stat *st);
+/* Records the state of a node before all of it is read. A walk trusts a node that is still in that state. */
+void changes_note(const struct dir *d, struct node *n, const struct stat *st);
 
 /* ---- wire.c ---- */
 

@@ -32,7 +32,7 @@ struct data_source {
 	char *const *dirs;    /* NULL-terminated */
 	const char *cgroup;   /* the path of the application's cgroup; NULL disables the tracking */
 	pid_t *(*pids)(void); /* returns the application's processes, 0-terminated, for free() */
-	void (*progress)(const struct data_stats *stats); /* called a few times a second during a pass */
+	void (*progress)(const struct data_stats *stats); /* called a few times a second during a long pass */
 };
 
 enum data_pass {

@@ -12,7 +12,10 @@ static int verify_entry(struct dir *d, int fd, char path[PATH_MAX]);
 
 static void tick(void *sender)
 {
-	send_tick(sender);
+	struct data_sender *s = sender;
+
+	s->summed += RECORD_CHUNK;
+	send_tick(s);
 }
 
 static int verify_children(struct dir *d, int path_fd, char path[PATH_MAX])

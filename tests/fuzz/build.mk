@@ -67,5 +67,5 @@ $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)
 $(call fuzzer,unit_text,userland/run/unit/syntax.c userland/run/app/settings.c userland/lib/util/units.c,-ljansson)
 $(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
-	userland/lib/appfiles/data_users.c userland/lib/image/root.c userland/lib/kernel/procfs.c \
-	userland/lib/util/safe_path.c,-ljansson)
+	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/image/root.c \
+	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c,-ljansson)

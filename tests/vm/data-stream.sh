@@ -7,6 +7,6 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/lib.sh"
 status=0
-PLACES='/srv /mnt/ext4' FULL=0 CLUSTER=$CLUSTER NETDIR=$VMDIR "$TEST_TOP/tests/net/state/data-stream.sh" || status=1
+PLACES='/mnt/ext4 /srv' FULL=0 CLUSTER=$CLUSTER NETDIR=$VMDIR "$TEST_TOP/tests/net/state/data-stream.sh" || status=1
 CLUSTER=$CLUSTER NETDIR=$VMDIR "$TEST_TOP/tests/net/migration/progress.sh"
 exit $status

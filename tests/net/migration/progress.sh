@@ -45,7 +45,7 @@ while True:
         while time.process_time() < until:
             pass
 X
-cpu_max() { on n1 sh -c 'cat /sys/fs/cgroup/ssi.slice/ssi-busy.scope/cpu.max'; }
+cpu_max() { on "${1:-n1}" cat /sys/fs/cgroup/ssi.slice/ssi-busy.scope/cpu.max; }
 start_writer()
 {
 	D=/srv/$1
@@ -53,6 +53,36 @@ start_writer()
 	on n1 ssi-run --detach --name busy --data "$D" "${@:2}" python3 /var/tmp/writer.py "$D"
 	wait_for "the file" 60 on n1 sh -c "[ \$(stat -c %s $D/file) = $((6 << 20)) ]"
 }
+has_own_limit() { [ "$(cpu_max "$1")" = "$own" ]; }
+is_throttled() { local now; now=$(cpu_max); [ "${now% *}" != max ] && [ "${now% *}" -le $((${own% *} * 3 / 4)) ]; }
+
+if on n1 grep -qw cpu /sys/fs/cgroup/cgroup.controllers; then
+	step "the throttle gives way to the application's own limit after a cancel, and after a crash of netd"
+	start_writer throttled --cpu-max 80%
+	own=$(cpu_max)
+	for end in 'netctl cancel busy' 'pkill -KILL -x netd'; do
+		on n2 netctl migrate busy n2 --bandwidth 2M >"$TMP/out" 2>&1 &
+		move=$!
+		wait_get n2 moves '.[0].throttle_percent > 0' true 120
+		wait_for "the message" 30 grep 'throttling the application to' "$TMP/out"
+		wait_for "the lower limit" 20 is_throttled
+		on n1 sh -c "$end"
+		wait_for "the application's own limit" 20 has_own_limit n1
+		assert_fails 1 wait $move
+	done
+	restart_netd n1
+	wait_get n1 moves length 0 60
+
+	step "the throttled application migrates, and has its own limit on the target"
+	on n1 netctl migrate busy n2 --bandwidth 4M -j >"$TMP/result"
+	result '.throttle_percent > 0'
+	wait_for "the application's own limit" 20 has_own_limit n2
+else
+	step "without the cpu controller, the result says that the application was not throttled"
+	start_writer unthrottled
+	says 0 'note: pre-copy did not converge.*lacks the cpu controller' n1 netctl migrate busy n2 --bandwidth 4M
+fi
+stop busy
 
 step "--max-pause rolls back a freeze whose last round is too large"
 begin_changing /mnt/tmpfs ranges --max-pause 3s
@@ -61,32 +91,3 @@ on n1 sh -c "head -c 60M /dev/zero >$D/burst"
 on n2 kill -STOP "$(worker n2)"
 on n1 kill -CONT "$(worker n1)"
 refused_with 'refused by --max-pause: after a freeze of [0-9]+ ms, [0-9]+ MB were still to be sent'
-
-if ! on n1 grep -qw cpu /sys/fs/cgroup/cgroup.controllers; then
-	step "without the cpu controller, the result says that the application was not throttled"
-	start_writer unthrottled
-	says 0 'note: pre-copy did not converge.*lacks the cpu controller' n1 netctl migrate busy n2 --bandwidth 4M
-	exit
-fi
-
-step "the throttle gives way to the application's own limit after a cancel, and after a crash of netd"
-start_writer throttled --cpu-max 80%
-own=$(cpu_max)
-has_own_limit() { [ "$(cpu_max)" = "$own" ]; }
-for end in 'netctl cancel busy' 'pkill -KILL -x netd'; do
-	on n2 netctl migrate busy n2 --bandwidth 2M >"$TMP/out" 2>&1 &
-	move=$!
-	wait_get n2 moves '.[0].throttle_percent > 0' true 120
-	wait_for "the message" 30 grep 'throttling the application to' "$TMP/out"
-	assert [ "$(cpu_max | cut -d ' ' -f 1)" -le $((${own% *} * 3 / 4)) ]
-	on n1 sh -c "$end"
-	wait_for "the application's own limit" 20 has_own_limit
-	assert_fails 1 wait $move
-done
-restart_netd n1
-wait_get n1 moves length 0 60
-
-step "the throttled application migrates, and has its own limit on the target"
-on n1 netctl migrate busy n2 --bandwidth 4M -j >"$TMP/result"
-result '.throttle_percent > 0'
-assert_eq "$(on n2 cat /sys/fs/cgroup/ssi.slice/ssi-busy.scope/cpu.max)" "$own"

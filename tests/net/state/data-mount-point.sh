@@ -62,6 +62,9 @@ on n2 sh -c "echo own >$D/file"
 start n1 db
 on n1 netctl migrate db n2
 wait_for "the node's own data" 10 on n2 grep own $D/.netssi/data.before/file
+on n2 chown 7 $D/.netssi
+says 1 "not root's private directory" n1 netctl migrate db n3
+on n2 chown root $D/.netssi
 mkdir -m 700 "$NETDIR/share/saved"
 on n2 netctl checkpoint db /share/saved --leave-running
 on n1 netctl migrate db n3

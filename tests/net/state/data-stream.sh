@@ -56,6 +56,23 @@ for node in n1 n2; do
 	refused_with 'data directories (was killed|was interrupted)'
 done
 
+step "the target's disk may be slow during pre-copy"
+begin_changing /mnt/tmpfs ranges
+on n2 kill -STOP "$(worker n2)"
+change
+on n1 sh -c "head -c 40M /dev/zero >$D/burst"
+sleep 6 # other streams break when their window has been closed for 3 s
+on n2 kill -CONT "$(worker n2)"
+finish_changing
+on n2 rm "$D/burst"
+on n1 rm -f "$D/burst" "$D.moved/burst"
+
+step "... but a target that hangs in the freeze does not keep the application frozen"
+begin_changing /srv ranges
+on n2 kill -STOP "$(worker n2)"
+on n1 netctl set pause_ms 3000
+refused_with 'frozen for [0-9]+ s without progress'
+
 step "a disk that fills up on the target rolls the migration back"
 begin_changing /mnt/tmpfs ranges
 on n2 sh -c 'cat /dev/zero >/mnt/tmpfs/filler 2>/dev/null || :'

@@ -13,6 +13,9 @@ gate_criu()
 			real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
 			sed "s|REAL|${real:-criu}|" >criu; chmod 755 criu; echo "criu = /etc/netssi/criu" >>netd.conf' <<'X'
 #!/bin/sh
+for round in /run/netssi/images/*/[0-9]*/; do # a pre-dump may start
+	[ ! -d "$round" ] || [ -e "$round/inventory.img" ] || exec REAL "$@"
+done
 while [ "$2" = swrk ] && [ -e /run/shut ]; do : >/run/waits; sleep 0.05; done
 exec REAL "$@"
 X

@@ -44,6 +44,14 @@ int data_mount_open_inside(int top, bool make)
 	return fstat(fd, &st) < 0 || st.st_uid != geteuid() || st.st_mode & 077 ? -EPERM : take_fd(fd);
 }
 
+bool data_mount_is_tampered(const char *dir)
+{
+	_close_ int top = data_mount_is(dir) ? open_dir(AT_FDCWD, dir) : -1;
+	_close_ int inside = top < 0 ? -ENOENT : data_mount_open_inside(top, false);
+
+	return inside == -EPERM || inside == -ENOTDIR;
+}
+
 /* ---- attributes ---- */
 
 int data_mount_new_copy_id(int fd)

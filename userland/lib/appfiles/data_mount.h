@@ -29,6 +29,10 @@
 #define DATA_MOUNT_REASON "it is a mount point, and its file system lacks extended attributes"
 #define DATA_MOUNT_REMEDY "use a directory below the mount point"
 
+#define DATA_TAMPERED_REASON \
+	"netssi keeps the copies of a mount point in .netssi, but that is not root's private directory"
+#define DATA_TAMPERED_REMEDY "run `chown root` and `chmod 700` on it, or rename it if it is not netssi's"
+
 static inline bool data_mount_is_at(int at, const char *dir)
 {
 	struct statx sx;
@@ -56,6 +60,8 @@ static inline bool data_mount_hides(int top, const char *path)
 
 /* Returns false for a mount point on which the steps cannot work. */
 bool data_mount_is_usable(const char *dir);
+/* Returns true if DIR/.netssi of a mount point exists, but is not root's private directory. */
+bool data_mount_is_tampered(const char *dir);
 /* Returns the path that DATA_MOVED and the other suffixes are appended to: `dir`, or its stand-in in `out`. */
 const char *data_mount_base(const char *dir, char out[PATH_MAX]);
 

@@ -106,8 +106,9 @@ unsigned int file_writes_read(struct write_tracer *w)
 	unsigned int doubts = 0;
 	const __u32 zero = 0;
 
-	if (ring_buffer__consume(w->ring) < 0 ||
-	    bpf_map_lookup_elem(w->programs->maps.state.map_fd, &zero, &state) < 0)
+	/* A doubt can refer to any earlier report, so those must be read after it. */
+	if (bpf_map_lookup_elem(w->programs->maps.state.map_fd, &zero, &state) < 0 ||
+	    ring_buffer__consume(w->ring) < 0)
 		return 1U << FILE_DOUBT_LOST;
 	for (int i = 0; i < FILE_DOUBTS; i++) {
 		doubts |= (unsigned int)(state.doubts[i] != w->doubts[i]) << i;

@@ -294,8 +294,8 @@
  *   exited      {"status"} or {"signal","oom"?}: the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
- *   progress    {"what","bytes","of"}: progress of a transfer. That of "data" also has "changed", and
- *               at its end the totals of the freeze.
+ *   progress    {"what","bytes","of"}: progress of a transfer. That of "data" also has "changed" and
+ *               "stalled", and at its end the totals of the freeze.
  *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
  *               state moved when they have no stream.
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.

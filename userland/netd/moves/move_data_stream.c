@@ -32,12 +32,13 @@ void move_data_stream_show(const struct move_source *s, json_t *result)
 						 "data_examined", s->data.frozen.examined));
 }
 
+/* The target's disk can keep the receiver busy for a long time. */
 static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
 
 	return s->data.used && move_steps_stream(s, "move-data",
-						 json_pack("{ss sI sI}", "app", s->app, "id",
+						 json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
 							   (json_int_t)s->id, "group", (json_int_t)s->id));
 }
 

@@ -269,7 +269,9 @@ static bool throttle(struct move_rounds *r)
 {
 	struct move_source *s = r->source;
 
-	if (r->unthrottled || !field_true(supervisor_hello(move_source_supervisor(s)), "throttle"))
+	/* The archives are written in the application's cgroup. */
+	if (r->unthrottled || r->archives ||
+	    !field_true(supervisor_hello(move_source_supervisor(s)), "throttle"))
 		return false;
 	r->asked = move_converge_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
 	if (!r->asked)

@@ -143,7 +143,8 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		move_stdio_lost(n, app, field_string(event, "node"));
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
-		freeze_watch_note_progress(app);
+		if (!field_true(event, "stalled"))
+			freeze_watch_note_progress(app);
 		move_progress_event(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:

@@ -650,6 +650,7 @@ static void stream_open(struct peers *p, uint32_t node, const char *address, con
 		json_object_set_new(c.hello, "name", json_string(name));
 		json_object_set(c.hello, "hello", hello);
 		json_object_set(c.hello, "ahead", json_object_get(hello, "ahead"));
+		json_object_set(c.hello, "patient", json_object_get(hello, "patient"));
 		json_object_set(c.hello, "group", json_object_get(hello, "group"));
 		json_object_set(c.hello, "handed", json_object_get(hello, "handed"));
 		if (address) /* on this node's network, that address may belong to another node */

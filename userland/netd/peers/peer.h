@@ -41,6 +41,7 @@ void peer_call_answer(struct peer_call *call, json_t *answer);
  * Open a stream. `done` gets ownership of a connected stream fd that supports blocking I/O, or a negative
  * status and fd -1. `hello` is borrowed. If it contains "ahead": true, the data is relayed at elevated
  * scheduling priority, as is from then on that of the open streams with the same number in "group".
+ * With "patient": true, the stream survives a reader that pauses for more than a few seconds.
  * With "handed": true, both sides get a struct handed to pass to another process.
  */
 typedef void peer_stream_fn(void *arg, int status, int fd);

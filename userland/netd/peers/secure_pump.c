@@ -225,6 +225,8 @@ void secure_pump_thread(struct secure_conn *c)
 	pthread_t thread;
 
 	c->urgency.ahead = field_true(c->hello, "ahead");
+	if (field_true(c->hello, "patient"))
+		transport_be_patient(c->net_fd);
 	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
 	c->hello = NULL;

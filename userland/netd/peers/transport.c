@@ -177,6 +177,12 @@ static void tcp_tune(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
+/* TCP_USER_TIMEOUT also limits how long the peer's window may stay closed. */
+void transport_be_patient(int fd)
+{
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned int){0}, sizeof(unsigned int));
+}
+
 int transport_inet_listen(const char *address, int (*create)(int family))
 {
 	_close_ int fd = -1;

@@ -18,6 +18,7 @@
 #include "userland/run/app/health_probe.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/lifecycle.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/app/start_record.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
@@ -281,7 +282,8 @@ static void on_probe_timeout(struct timer *t)
 
 static bool may_probe(void)
 {
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] || lifecycle_is_starting() || is_fenced()) {
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || lifecycle_is_starting() || is_fenced() ||
+	    limits_are_throttled()) {
 		health.running_since = 0;
 		return false;
 	}

@@ -81,7 +81,7 @@ static void report_failure(enum limit limit, int err)
 
 /* ---- the throttle of a migration ---- */
 
-static bool throttled;
+static uint64_t throttle; /* the value of LIMIT_CPU_MAX, or 0 */
 
 static uint64_t own_cpu_max(void)
 {
@@ -93,24 +93,34 @@ static uint64_t own_cpu_max(void)
 
 int limits_throttle(uint64_t cpu_max)
 {
-	throttled = true;
-	return cgroup_set_cpu_max(run.space.cgroup, cpu_max < own_cpu_max() ? cpu_max : own_cpu_max());
+	int err;
+
+	throttle = cpu_max < own_cpu_max() ? cpu_max : own_cpu_max();
+	err = cgroup_set_cpu_max(run.space.cgroup, throttle);
+	if (err < 0)
+		limits_unthrottle();
+	return err;
 }
 
-void limits_suspend_throttle(void)
+bool limits_are_throttled(void)
+{
+	return throttle;
+}
+
+void limits_suspend_throttle(bool suspend)
 {
 	char dir[PATH_MAX];
 
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
-	if (throttled)
-		limit_write(dir, LIMIT_CPU_MAX, LIMIT_NONE);
+	if (throttle)
+		limit_write(dir, LIMIT_CPU_MAX, suspend ? LIMIT_NONE : throttle);
 }
 
 void limits_unthrottle(void)
 {
-	if (throttled && *run.space.cgroup)
+	if (throttle && *run.space.cgroup)
 		cgroup_set_cpu_max(run.space.cgroup, own_cpu_max());
-	throttled = false;
+	throttle = 0;
 }
 
 /* ---- writing the limits ---- */
@@ -132,7 +142,7 @@ int limits_update(void)
 	limits_get(limits);
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
 	for (enum limit i = 0; i < LIMITS; i++) {
-		int err = limits[i] == LIMIT_NONE || (i == LIMIT_CPU_MAX && throttled)
+		int err = limits[i] == LIMIT_NONE || (i == LIMIT_CPU_MAX && throttle)
 				  ? 0
 				  : limit_write(dir, i, raise ? raised(i, limits[i]) : limits[i]);
 

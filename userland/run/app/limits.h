@@ -21,8 +21,9 @@ int limits_update(void);
 
 /* Lowers LIMIT_CPU_MAX for pre-copy. Returns like limit_write(). */
 int limits_throttle(uint64_t cpu_max);
-/* Lets CRIU run at full speed in the freeze. It is quicker than limits_unthrottle(), which must follow. */
-void limits_suspend_throttle(void);
+bool limits_are_throttled(void);
+/* Lifts the throttle while CRIU, which shares the application's cgroup, is at work. */
+void limits_suspend_throttle(bool suspend);
 /* Returns to the application's own limit. */
 void limits_unthrottle(void);
 

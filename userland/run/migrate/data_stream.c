@@ -73,7 +73,13 @@ static json_t *progress_event(const struct data_stats *stats)
 
 static void tell_progress(const struct data_stats *stats)
 {
-	tell(json_pack("{so}", "event", progress_event(stats)));
+	static uint64_t told;
+	const uint64_t work = stats->sent + stats->summed + stats->examined;
+	json_t *event = progress_event(stats);
+
+	json_object_set_new(event, "stalled", json_boolean(work == told));
+	told = work;
+	tell(json_pack("{so}", "event", event));
 }
 
 static pid_t *application_pids(void)

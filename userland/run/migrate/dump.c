@@ -172,6 +172,7 @@ static int launch_criu(json_t *args, const pid_t *pids)
 	migrate_untracked();
 	if (err < 0)
 		return err;
+	limits_suspend_throttle(true);
 	o = migrate_outside();
 	migrate_perf_open();
 	err = ckpt_dump_prepare(&o, pids, ckpt_data_real(run.opts.data))
@@ -224,6 +225,7 @@ static void criu_is_ready(void)
 		return;
 	}
 	migrate_set_phase(SOURCE_READY);
+	limits_suspend_throttle(false);
 	migrate_rt_priority(true);
 	loop_timer(&timer, READY_MS);
 	migrate_pipes(ino, migration.terms.checkpoint);
@@ -261,7 +263,7 @@ static void freeze(void)
 	app_signals_hold();
 	migrate_note_stopped(pids);
 	relay_freeze(true);
-	limits_suspend_throttle();
+	limits_suspend_throttle(true);
 	local_tcp_end();
 	if (!migration.terms.queues && drain_backlog() > 0 && !migration.terms.closed) {
 		worker_stop(&migration.holder);

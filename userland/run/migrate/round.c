@@ -14,6 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define HELD_MS 30000  /* how long CRIU may hold the application without progress */
@@ -27,6 +28,7 @@ static void finish(void)
 {
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_set_watchdog(0, false);
+	limits_suspend_throttle(false);
 	if (target >= 0)
 		close(target);
 	target = -1;
@@ -148,6 +150,7 @@ static int start_round(json_t *args)
 	migration.holder.on_message = on_round_message;
 	migration.holder.ended = on_round_exit;
 	migrate_set_phase(SOURCE_ROUND);
+	limits_suspend_throttle(true);
 	limit_ms = field_int(args, "limit_ms");
 	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
 	return worker_inside(&migration.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);

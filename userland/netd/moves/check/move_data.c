@@ -156,6 +156,8 @@ static void check_mount_point(json_t *refusals, const char *dir)
 {
 	if (!data_mount_is_usable(dir))
 		move_refuse(refusals, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
+	else if (data_mount_is_tampered(dir))
+		move_refuse(refusals, dir, DATA_TAMPERED_REMEDY, DATA_TAMPERED_REASON);
 }
 
 /* A link can name the next node only in a cluster whose table of data directories is not yet in use. */

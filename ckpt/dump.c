@@ -104,6 +104,7 @@ static int await_tracker(struct ckpt_job *j)
 
 	j->memory_before = totals.before;
 	j->memory_frozen = totals.frozen;
+	j->memory_compared = totals.compared;
 	return err;
 }
 

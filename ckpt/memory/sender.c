@@ -166,6 +166,11 @@ uint64_t sender_take_bytes(void)
 	return bytes;
 }
 
+uint64_t sender_read_bytes(void)
+{
+	return out.read;
+}
+
 /* ---- bitmaps ---- */
 
 /* Only the parts that are written take memory. */

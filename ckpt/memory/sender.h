@@ -36,6 +36,8 @@ void sender_begin(uint64_t expected);
 void sender_signal(enum memory_frame_type type);
 /* Returns the bytes of the pages that were sent since the last call. */
 uint64_t sender_take_bytes(void);
+/* Returns the bytes that the current round has read. */
+uint64_t sender_read_bytes(void);
 
 __attribute__((format(printf, 2, 3))) void sender_fail(int err, const char *format, ...);
 /* Returns 0 or -errno. If `text` is not NULL, it receives the message. */

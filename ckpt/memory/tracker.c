@@ -266,6 +266,7 @@ int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_
 	answer(worker, &reply);
 	if (!sender_error(NULL))
 		last_round();
+	reply.totals.compared = sender_read_bytes();
 	if (hear(worker, TRACKER_DUMPED))
 		after_dump(verify);
 	reply.totals.frozen = sender_take_bytes();

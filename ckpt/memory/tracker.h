@@ -56,6 +56,7 @@ int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_
 enum tracker_news { TRACKER_FROZEN = 'F', TRACKER_DUMPED = 'D' };
 
 struct tracker_totals {
+	uint64_t compared;	 /* the bytes that the last round has read */
 	uint64_t before, frozen; /* the bytes sent since the last tracker_round(), before and in the freeze */
 };
 

@@ -3,6 +3,7 @@
 # timeout: 900
 # Verifies that a migration with the memory stream rolls back at each step, when the tracker or the target's CRIU is
 # killed, when it is cancelled, and when netd restarts. The program must continue unharmed and without any tracking.
+# The same steps let it change its shared memory at a moment when only an event can reveal that.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/memory.sh"
@@ -83,6 +84,28 @@ for node in n1 n2; do
 	migrate_until pre-copy
 	restart_netd $node
 	rolls_back .
+done
+
+# The answer has the number of changes.
+has_changed() { [ "$(ask check)" != "$1" ]; }
+
+# The tracker waits for the stopped receiver meanwhile, so it cannot come across the process or the mapping.
+for activity in fork exit exec unmap remove; do
+	step "ready: shared memory changes between two scans: $activity"
+	ask 'do' nothing
+	migrate_until ready
+	on n2 pkill -STOP criu
+	before=$(ask check)
+	ask 'do' $activity
+	wait_for "a change" 20 has_changed "$before"
+	ask 'do' nothing
+	intact
+	on n2 pkill -CONT criu
+	on n1 rm /run/shut
+	wait "$migration" || fail "$(cat "$TMP/out")"
+	here=n2 there=n1
+	migrate
+	wait_for "nothing is left" 60 is_clean
 done
 
 step "the verification finds a wrong page"

@@ -28,6 +28,7 @@ step "the freeze includes only a part of the memory"
 ask 'do' nothing
 migrate
 assert_eq "$(result ".frozen_bytes < $((3 << 20))")" true "less than the smallest segment was sent in the freeze"
+assert_eq "$(result ".compared_bytes < $((16 << 20))")" true "only the three named segments were compared in the freeze"
 
 # Most of these make the tracker compare all shared memory, which would hide the faults of the others.
 activities=('write discard remap copy files exit' fork remove)
@@ -39,6 +40,12 @@ for activity in "${activities[@]}"; do
 done
 
 full || exit 0
+
+step "a device writes to pages that are already protected"
+ask 'do' direct
+for _ in 1 2 3 4; do
+	migrate
+done
 
 step "the setting memory selects CRIU's own path"
 ask 'do' write

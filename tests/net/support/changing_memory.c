@@ -38,7 +38,7 @@
 #define RESERVES 6
 #define STEP_US	 1000
 
-enum activity { WRITE, DISCARD, REMAP, COPY, FORK, EXIT, EXEC, REMOVE, FILES, UNMAP, ACTIVITIES };
+enum activity { WRITE, DISCARD, REMAP, COPY, FORK, EXIT, EXEC, REMOVE, FILES, UNMAP, DIRECT, ACTIVITIES };
 
 static const char *const names[ACTIVITIES] = {
 	[WRITE] = "write",     /* the program and the kernel write to private and shared pages */
@@ -51,6 +51,7 @@ static const char *const names[ACTIVITIES] = {
 	[REMOVE] = "remove",   /* MADV_REMOVE */
 	[FILES] = "files",     /* write() to a memfd and to /dev/shm, and a short shmat() */
 	[UNMAP] = "unmap",     /* writes through a second view, which is unmapped at once */
+	[DIRECT] = "direct",   /* a device writes to private memory, with O_DIRECT */
 };
 
 struct region {
@@ -159,6 +160,36 @@ static void write_in_kernel(struct region *r, size_t page, const int ends[2])
 		need(NULL, "pipe");
 }
 
+/* The file is in /share, so that both nodes have it. It contains version 1 of each page, and then version 2. */
+static int open_disk(const struct region *r)
+{
+	const int fd = open("/share/changing-memory.disk", O_RDWR | O_CREAT, 0600);
+	uint64_t data[WORDS];
+
+	for (size_t i = 0; i < 2 * r->pages; i++) {
+		pattern(data, i % r->pages, (uint16_t)(1 + i / r->pages));
+		if (write(fd, data, PAGE) != PAGE)
+			need(NULL, "write");
+	}
+	fsync(fd);
+	fcntl(fd, F_SETFL, O_DIRECT);
+	return fd;
+}
+
+static void read_from_disk(struct region *r)
+{
+	const size_t n = MIB, first = pick(r->pages - n), second = pick(2);
+	const off_t at = (off_t)((second * r->pages + first) * PAGE);
+	static int fd;
+
+	fd = fd ?: open_disk(r);
+	if (pread(fd, r->page[first], n * PAGE, at) != (ssize_t)(n * PAGE))
+		need(NULL, "pread");
+	for (size_t i = first; i < first + n; i++)
+		r->version[i] = (uint16_t)(1 + second);
+	all->changes++;
+}
+
 /* The two regions trade addresses, so each page appears where the tracker has seen another. */
 static void remap(struct region *a, struct region *b)
 {
@@ -240,6 +271,8 @@ static void __attribute__((noreturn)) own_memory(int owner, size_t pages)
 		const unsigned int asked = all->asked;
 
 		change_private(r, step, ends);
+		if (does(DIRECT) && owner == 0 && step % 20 == 0)
+			read_from_disk(&r[0]);
 		if (asked == all->answered[owner])
 			continue;
 		for (size_t i = 0; i < sizeof(r) / sizeof(*r); i++)

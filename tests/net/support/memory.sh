@@ -39,6 +39,6 @@ migrate()
 	local was=$here
 	on n1 netctl migrate "$asked" "$there" -j >"$TMP/moved"
 	here=$there there=$was
-	result '{rounds, rounds_end, bytes, memory_stream_bytes, frozen_bytes, frozen_ms, total_ms} | tojson'
+	result '{rounds, rounds_end, bytes, memory_stream_bytes, frozen_bytes, compared_bytes, frozen_ms, total_ms} | tojson'
 	intact
 }

@@ -204,7 +204,8 @@
  *     transfer is written to it as soon as it is available.
  *     Reply: {"frozen_at_ms","bytes","sockets"}.
  *     With the memory stream, the reply also has its total in "memory_stream_bytes", and in
- *     "followed_bytes" the part between the last `memory-round` and the freeze.
+ *     "followed_bytes" the part between the last `memory-round` and the freeze. The tracker has read
+ *     "compared_bytes" in the freeze.
  *     The optional field "notes" lists state that was found during the freeze and is not migrated.
  *
  * send  dir + optional fd  (frozen)

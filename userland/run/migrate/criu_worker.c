@@ -98,9 +98,9 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 		return report_and_wait(j, "ready");
 	if (at == CKPT_FROZEN)
 		return send_field("frozen", json_true()) < 0 ? -ECANCELED : 0;
-	if (send_line(json_pack("{sI sI sI}", "held", (json_int_t)j->frozen_at_ms, "memory_before",
-				(json_int_t)j->memory_before, "memory_frozen",
-				(json_int_t)j->memory_frozen)) < 0)
+	if (send_line(json_pack("{sI sI sI sI}", "held", (json_int_t)j->frozen_at_ms, "memory_before",
+				(json_int_t)j->memory_before, "memory_frozen", (json_int_t)j->memory_frozen,
+				"memory_compared", (json_int_t)j->memory_compared)) < 0)
 		block_forever();
 	return await_decision();
 }

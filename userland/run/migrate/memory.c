@@ -228,7 +228,8 @@ void migrate_memory_count(json_t *held, json_t *reply)
 
 	if (!migration.terms.memory_stream)
 		return;
-	json_object_update_new(reply, json_pack("{sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
+	json_object_update_new(reply, json_pack("{sI sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
+						"compared_bytes", field_int(held, "memory_compared"),
 						"followed_bytes", before, "memory_stream_bytes",
 						(json_int_t)tracker.bytes + before + frozen));
 }

@@ -280,8 +280,8 @@ void changes_watch(struct dir *d, int fd, mode_t type)
  */
 static bool is_trackable(const struct dir *d)
 {
-	static const long types[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
-				     F2FS_SUPER_MAGIC, TMPFS_MAGIC,	OVERLAYFS_SUPER_MAGIC};
+	static const long types[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC,
+				     OVERLAYFS_SUPER_MAGIC};
 
 	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++)
 		if (d->fs_type == types[i])

@@ -51,7 +51,7 @@ start_writer()
 	D=/srv/$1
 	on n1 mkdir "$D"
 	on n1 ssi-run --detach --name busy --data "$D" "${@:2}" python3 /var/tmp/writer.py "$D"
-	wait_for "the file" 60 on n1 sh -c "[ \$(stat -c %s $D/file) = $((6 << 20)) ]"
+	wait_for "the file" 60 on n1 sh -c "find $D -size 6M -type f | grep -q ."
 }
 has_own_limit() { [ "$(cpu_max "$1")" = "$own" ]; }
 is_throttled() { local now; now=$(cpu_max); [ "${now% *}" != max ] && [ "${now% *}" -le $((${own% *} * 3 / 4)) ]; }

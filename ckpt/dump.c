@@ -148,7 +148,7 @@ int ckpt_dump(struct ckpt_job *j)
 
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
-	tracker_prepare_criu(j->memory);
+	tracker_prepare_criu(j->flags_reader);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	if (j->fastpath)

@@ -60,6 +60,7 @@ struct ckpt_job {
 	bool fastpath;	/* dump: hide connections from CRIU; see fastpath.h */
 	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see memory/tracker.h */
 	int memory;
+	unsigned int flags_reader; /* dump: for tracker_prepare_criu() */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */

@@ -38,12 +38,14 @@ struct threads {
 
 /* ---- stopping the threads ---- */
 
+static volatile sig_atomic_t is_late;
+
 /* Returns false if the thread has exited, belongs to a stopped process, or takes too long. */
 static bool await_stop(pid_t tid)
 {
 	int status;
 
-	while (waitpid(tid, &status, __WALL) == tid && WIFSTOPPED(status)) {
+	while (waitpid(tid, &status, __WALL | (is_late ? WNOHANG : 0)) == tid && WIFSTOPPED(status)) {
 		if (status >> 16 == PTRACE_EVENT_STOP)
 			return WSTOPSIG(status) == SIGTRAP;
 		/* The signal is delivered, and the thread stops before it runs the handler. */
@@ -88,7 +90,8 @@ static bool interrupt_new(struct threads *all, pid_t pid)
 
 static void on_alarm(int sig)
 {
-	alarm(STOP_LIMIT_S); /* another thread may be stuck too */
+	is_late = true;
+	alarm(STOP_LIMIT_S); /* the signal may have come just before waitpid() */
 }
 
 static bool stop_all(struct threads *all, pid_t pid)

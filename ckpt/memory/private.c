@@ -10,6 +10,7 @@
 #include "ckpt/memory/protect.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
+#include "ckpt/task/state.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
@@ -19,6 +20,7 @@
 #define RESIDENT_MIN_PAGES 64
 #define SPARSE_MAX_BYTES \
 	(64ULL << 30) /* every round reads the bitmaps, even those of a nearly empty mapping */
+#define VM_GROWSDOWN	 0x100
 #define SPARSE_MAX_RATIO 16
 /* Programs and CRIU leave this part of the address space unused. */
 #define CARRIERS_START (48ULL << 40)
@@ -42,7 +44,7 @@ struct ranges {
 struct process {
 	struct process *next;
 	pid_t pid;
-	int pagemap; /* of the address space that the userfaultfds belong to */
+	int pagemap, memory; /* of the address space that the userfaultfds belong to */
 	/* Neighbouring mappings get different ones. They would merge otherwise, and lose their areas. */
 	int uffd[PROTECT_FDS_MAX];
 	struct ranges ranges;
@@ -50,10 +52,16 @@ struct process {
 };
 
 static struct process *processes;
+static int flags_reader = -1; /* the BPF iterator over the flags of mappings */
 
 #define each_tracked(p) for (struct process *p = processes; p; p = p->next)
 
 /* ---- processes ---- */
+
+void private_start(unsigned int flags_reader_id)
+{
+	flags_reader = tasks_open_program(flags_reader_id);
+}
 
 static uint64_t proportional_bytes(pid_t pid)
 {
@@ -86,14 +94,16 @@ static struct process *find_process(pid_t pid)
 static void attach(pid_t pid)
 {
 	struct process fresh = {.next = processes, .pid = pid};
-	_close_ int pagemap = -1;
+	_close_ int pagemap = -1, memory = -1;
 
 	if (find_process(pid) || !private_eligible_bytes(pid, true))
 		return;
 	pagemap = pagemap_open(pid);
-	if (pagemap < 0 || !protect_attach(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
+	memory = memory_open(pid);
+	if (pagemap < 0 || memory < 0 || !protect_attach(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
 		return;
 	fresh.pagemap = take_fd(pagemap);
+	fresh.memory = take_fd(memory);
 	processes = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
 
@@ -149,6 +159,7 @@ void private_forget_others(const pid_t *pids)
 		for (int i = 0; i < PROTECT_FDS_MAX; i++)
 			close(p->uffd[i]);
 		close(p->pagemap);
+		close(p->memory);
 		free(p);
 	}
 }
@@ -252,14 +263,27 @@ static int register_mapping(const struct process *p, const struct procfs_map *ma
 	return -1;
 }
 
+/* The target's area could not grow. */
+static bool may_grow_down(pid_t pid, uint64_t start)
+{
+	const int iterator = tasks_open_iterator(flags_reader, pid);
+	_fclose_ FILE *all = iterator < 0 ? NULL : fdopen(iterator, "r");
+	struct task_vm_flags vm;
+
+	while (all && fread(&vm, sizeof(vm), 1, all) == 1)
+		if (vm.start == start)
+			return vm.flags & VM_GROWSDOWN;
+	return true;
+}
+
 static struct range new_range(const struct process *p, const struct procfs_map *map, const struct ranges *now)
 {
 	struct range r = {map->start, map->end};
 
-	if (!is_worthwhile(p, map))
+	if (!is_worthwhile(p, map) || may_grow_down(p->pid, map->start))
 		return r;
 	r.uffd = register_mapping(p, map, neighbours_of(now, map) | neighbours_of(&p->ranges, map));
-	r.area = r.uffd < 0 ? NULL : area_new_private(p->pid, r.start, r.end);
+	r.area = r.uffd < 0 ? NULL : area_new_private(p->memory, r.start, r.end);
 	if (r.area)
 		protect_pages(p, &r, 0); /* some kernels keep the protection of pages that mremap() moves */
 	return r;
@@ -389,6 +413,17 @@ static void leave_to_criu(struct process *p, bool all)
 		if (!all && !r->unreadable)
 			kept.list[kept.n++] = *r;
 	replace_ranges(p, kept);
+}
+
+void private_leave_forked(const pid_t *pids)
+{
+	for (; *pids && processes; pids++) {
+		struct process *parent = find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
+
+		if (parent &&
+		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4)
+			leave_to_criu(parent, true);
+	}
 }
 
 void private_plan(struct plan *plan, pid_t pid)

@@ -71,6 +71,11 @@ int pagemap_open(pid_t pid)
 	return pagemap_is_alive(pagemap) ? take_fd(pagemap) : -1;
 }
 
+int memory_open(pid_t pid)
+{
+	return open_proc(pid, "mem");
+}
+
 int pagemap_scan(int pagemap, uint64_t start, uint64_t end, struct pm_scan_arg query, pagemap_fn *fn,
 		 void *arg)
 {

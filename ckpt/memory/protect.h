@@ -29,6 +29,8 @@ bool protect_all(int uffd, uint64_t start, uint64_t end);
 
 /* Returns an fd for the process's present address space, or -1. */
 int pagemap_open(pid_t pid);
+/* The same for its contents. */
+int memory_open(pid_t pid);
 /* Returns false after an exit or an exec. Such an address space scans as unchanged. */
 bool pagemap_is_alive(int pagemap);
 bool pagemap_is_registered(int pagemap, uint64_t address);

@@ -9,7 +9,6 @@
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/socket.h>
-#include <sys/uio.h>
 
 #include "ckpt/error.h"
 #include "ckpt/images/compress.h"
@@ -233,20 +232,20 @@ static struct area *area_new(uint64_t pages)
 	if (!state)
 		return NULL;
 	a = out.area[id] = must(malloc(sizeof(*a)));
-	*a = (struct area){.id = id, .pages = (uint32_t)pages, .file = -1, .hash = state};
+	*a = (struct area){.id = id, .pages = (uint32_t)pages, .hash = state};
 	a->dirty = (uint64_t *)(state + pages);
 	a->sent = a->dirty + bitmap_words(a->pages);
 	a->huge = a->sent + bitmap_words(a->pages);
 	return a;
 }
 
-struct area *area_new_private(pid_t pid, uint64_t start, uint64_t end)
+struct area *area_new_private(int memory, uint64_t start, uint64_t end)
 {
 	struct area *a = area_new((memory_huge_ceil(end) - memory_huge_floor(start)) / MEMORY_PAGE);
 
 	if (!a)
 		return NULL;
-	a->pid = pid;
+	a->file = memory;
 	a->base = memory_huge_floor(start);
 	put_frame(MEMORY_PRIVATE, a, 0, a->pages, 0);
 	return a;
@@ -259,6 +258,7 @@ struct area *area_new_shared(int file, const struct memory_segment *segment)
 	if (!a)
 		return NULL;
 	a->file = file;
+	a->is_shared = true;
 	put_frame(MEMORY_SHARED, a, 0, 0, sizeof(*segment));
 	put(segment, sizeof(*segment));
 	return a;
@@ -316,21 +316,19 @@ uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end)
 
 /* ---- reading pages ---- */
 
-/* Reads consecutive pages into the batch, from position `at`. Returns how many it could read. */
+/*
+ * Reads consecutive pages into the batch, from position `at`. Returns how many it could read. process_vm_readv()
+ * would be faster, but it pins the pages, which duplicates those that a fork() has shared.
+ */
 static uint32_t read_run(const struct area *a, uint32_t at, uint32_t count)
 {
-	const uint64_t offset = batch.number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
-	const struct iovec here = {batch.page[at], len}, there = {(void *)(a->base + offset), len};
-	ssize_t n;
+	const uint64_t offset = a->base + batch.number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
+	char *to = (char *)batch.page + at * MEMORY_PAGE;
+	const ssize_t n = pread(a->file, to, len, (off_t)offset);
 
-	if (a->file < 0) {
-		n = process_vm_readv(a->pid, &here, 1, &there, 1, 0);
+	if (n < 0 || !a->is_shared)
 		return n < 0 ? 0 : (uint32_t)((size_t)n / MEMORY_PAGE);
-	}
-	n = pread(a->file, batch.page[at], len, (off_t)offset);
-	if (n < 0)
-		return 0;
-	memset((char *)batch.page + at * MEMORY_PAGE + n, 0, len - (size_t)n); /* after the end of the file */
+	memset(to + n, 0, len - (size_t)n); /* after the end of the file */
 	return count;
 }
 
@@ -397,7 +395,7 @@ static void collapse_if_dense(struct area *a, uint32_t block)
 	const uint32_t words = MEMORY_HUGE_PAGES / 64;
 	int pages = 0;
 
-	if (a->file >= 0 || bit(a->huge, block))
+	if (a->is_shared || bit(a->huge, block))
 		return;
 	for (uint32_t i = block * words; i < (block + 1) * words; i++)
 		pages += __builtin_popcountll(a->dirty[i] | a->sent[i]);

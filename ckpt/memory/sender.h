@@ -16,9 +16,9 @@
 
 struct area {
 	uint32_t id, pages;
-	pid_t pid;     /* private: the owner */
+	bool is_shared;
 	uint64_t base; /* private: the address of page 0 */
-	int file;      /* shared: a borrowed fd; otherwise -1 */
+	int file;      /* borrowed: the segment, or /proc/PID/mem */
 	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
 	uint64_t *dirty, *sent, *huge;
 	page_hash_t *hash;
@@ -44,7 +44,7 @@ __attribute__((format(printf, 2, 3))) void sender_fail(int err, const char *form
 int sender_error(const char **text);
 
 /* Both return NULL if there are too many areas, or if the mapping is too large. */
-struct area *area_new_private(pid_t pid, uint64_t start, uint64_t end);
+struct area *area_new_private(int memory, uint64_t start, uint64_t end);
 struct area *area_new_shared(int file, const struct memory_segment *segment);
 void area_drop(struct area *a);
 void area_link(const struct area *a, const struct memory_link *link);

@@ -15,12 +15,14 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 
-#define LIMIT_MS 2000
-#define STEP_MS	 1
+#define LIMIT_MS   2000
+#define USER_TICKS 2
+#define STEP_MS	   1
 
 struct busy_thread {
 	pid_t pid, tid;
-	uint64_t progress;
+	uint64_t reads,
+		user_ticks; /* at the first look; the ticks also at the last look that found it blocked */
 };
 
 static bool read_text(const struct busy_thread *t, const char *name, char *text, size_t size)
@@ -47,23 +49,25 @@ static bool is_storage(const struct busy_thread *t, unsigned long fd)
 	       S_ISBLK(st.stx_mode);
 }
 
-static bool may_be_in_call(const struct busy_thread *t)
+enum activity { HARMLESS, RUNNING, IN_CALL };
+
+static enum activity activity_of(const struct busy_thread *t)
 {
 	unsigned long fd = 0;
 	char text[256];
 	long number;
 
 	if (!read_text(t, "syscall", text, sizeof(text)))
-		return false; /* it has exited */
+		return HARMLESS; /* it has exited */
 	if (sscanf(text, "%ld %lx", &number, &fd) < 1)
-		return true; /* it is running */
+		return RUNNING;
 	switch (number) {
 	case SYS_read:
 	case SYS_readv:
 	case SYS_pread64:
 	case SYS_preadv:
 	case SYS_preadv2:
-		return is_storage(t, fd);
+		return is_storage(t, fd) ? IN_CALL : HARMLESS;
 	case SYS_process_vm_writev:
 	case SYS_io_destroy:
 	case SYS_madvise:
@@ -76,26 +80,44 @@ static bool may_be_in_call(const struct busy_thread *t)
 #endif
 	case SYS_clone:
 	case SYS_clone3:
-		return true;
+		return IN_CALL;
 	default:
-		return false;
+		return HARMLESS;
 	}
 }
 
-/*
- * Returns a number that grows when the thread completes a read or runs in user mode. The time in stat is
- * scaled, and can grow for a thread that stays in the kernel, but not for one that waits there.
- */
-static uint64_t progress_of(const struct busy_thread *t)
+static uint64_t completed_reads(const struct busy_thread *t)
+{
+	char text[512];
+	const char *reads = read_text(t, "io", text, sizeof(text)) ? strstr(text, "syscr: ") : NULL;
+
+	return reads ? strtoull(reads + strlen("syscr: "), NULL, 10) : 0;
+}
+
+static uint64_t user_ticks(const struct busy_thread *t)
 {
 	struct procfs_stat stat = {0};
-	const char *reads;
 	char text[1024];
 
 	if (read_text(t, "stat", text, sizeof(text)))
 		procfs_parse_stat(text, &stat);
-	reads = read_text(t, "io", text, sizeof(text)) ? strstr(text, "syscr: ") : NULL;
-	return stat.user_ticks + (reads ? strtoull(reads + strlen("syscr: "), NULL, 10) : 0);
+	return stat.user_ticks;
+}
+
+/*
+ * The user time in stat is scaled, and also grows while a thread runs in the kernel. It therefore counts only
+ * if the thread has run for more than a whole tick without blocking.
+ */
+static bool has_left_call(struct busy_thread *t)
+{
+	const uint64_t ticks = user_ticks(t);
+	const enum activity activity = activity_of(t);
+
+	if (activity == HARMLESS || completed_reads(t) != t->reads)
+		return true;
+	if (activity == IN_CALL)
+		t->user_ticks = user_ticks(t);
+	return activity == RUNNING && ticks >= t->user_ticks + USER_TICKS;
 }
 
 static size_t list_busy(const pid_t *pids, struct busy_thread **list)
@@ -112,9 +134,10 @@ static size_t list_busy(const pid_t *pids, struct busy_thread **list)
 		while (d && (e = readdir(d))) {
 			struct busy_thread t = {*pids, atoi(e->d_name)};
 
-			if (!t.tid || !may_be_in_call(&t))
+			if (!t.tid || activity_of(&t) == HARMLESS)
 				continue;
-			t.progress = progress_of(&t);
+			t.reads = completed_reads(&t);
+			t.user_ticks = user_ticks(&t);
 			*list = grow(*list, &size, n * sizeof(t), sizeof(t));
 			(*list)[n++] = t;
 		}
@@ -130,7 +153,7 @@ bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms))
 
 	while (n && monotonic_ms() < limit && !interrupted(STEP_MS))
 		for (size_t i = n; i--;)
-			if (!may_be_in_call(&busy[i]) || progress_of(&busy[i]) != busy[i].progress)
+			if (has_left_call(&busy[i]))
 				busy[i] = busy[--n];
 	return !n;
 }

@@ -10,6 +10,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "ckpt/images/images.h"
@@ -22,9 +23,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define SEGMENTS_MAX 256 /* the target's CRIU needs an fd for each */
-#define VIEWS_MAX    128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
-#define LISTINGS_MAX 8
+#define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
+#define VIEWS_MAX	128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
+#define AVAILABLE_SHARE 4   /* all of them may take a quarter of the available memory */
+#define LISTINGS_MAX	8
 
 struct segment {
 	struct segment *next;
@@ -50,6 +52,7 @@ struct mapper {
 
 static struct segment *segments;
 static struct mapper *mappers;
+static uint64_t compared;
 static struct {
 	struct view *list;
 	size_t n, size;
@@ -241,6 +244,18 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 	       protect_all(m->uffd, v->start, v->end);
 }
 
+/* The page tables stay until their processes exit, even after a rollback. */
+static bool can_afford(const struct segment *s)
+{
+	_fclose_ FILE *info = fopen("/proc/meminfo", "re");
+	uint64_t kb = 0;
+	char line[128];
+
+	while (info && fgets(line, sizeof(line), info) && sscanf(line, "MemAvailable: %" SCNu64, &kb) != 1)
+		;
+	return s->views * (s->file.description.size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
+}
+
 enum coverage { VIEWS_KNOWN, VIEWS_ADDED, VIEWS_MISSING };
 
 static enum coverage register_views(enum tracker_stage stage)
@@ -252,12 +267,26 @@ static enum coverage register_views(enum tracker_stage stage)
 
 		if (!v->segment->tracked || (m && pagemap_is_registered(m->pagemap, v->start)))
 			continue;
+		v->segment->tracked = can_afford(v->segment);
+		if (!v->segment->tracked)
+			continue;
 		if (!register_view(v, stage))
 			coverage = VIEWS_MISSING;
 		else if (coverage == VIEWS_KNOWN)
 			coverage = VIEWS_ADDED;
 	}
 	return coverage;
+}
+
+/* An unregistered process raises no event when it forks. */
+static bool is_still(const struct tracker_hooks *hooks, const pid_t *pids)
+{
+	_free_ pid_t *now = must(hooks->pids());
+	size_t i = 0;
+
+	while (pids[i] && pids[i] == now[i])
+		i++;
+	return pids[i] == now[i];
 }
 
 /*
@@ -282,6 +311,8 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		}
 		complete &= list_views(pids, stage < STAGE_FROZEN);
 		coverage = register_views(stage);
+		if (unseen && mappers && stage < STAGE_FROZEN)
+			complete &= is_still(hooks, pids);
 		if (coverage == VIEWS_KNOWN && (complete || !unseen))
 			return unseen;
 		unseen = true;
@@ -324,6 +355,7 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 	uint64_t bytes = 0;
 	bool unseen;
 
+	compared = 0;
 	if (!segments && stage != STAGE_ATTACHES)
 		return 0;
 	if (stage < STAGE_FROZEN)
@@ -340,9 +372,15 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 			sender_fail(-EAGAIN, "the application has added guard pages to its shared memory");
 		if (!s->guarded && (unseen || !s->tracked))
 			mark_all(s);
-		bytes += area_marked_bytes(s->area, 0, s->area->pages);
+		*(unseen || !s->tracked ? &compared : &bytes) +=
+			area_marked_bytes(s->area, 0, s->area->pages);
 	}
 	return bytes;
+}
+
+uint64_t shared_compared_bytes(void)
+{
+	return compared;
 }
 
 void shared_distrust(void)

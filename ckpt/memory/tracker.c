@@ -20,6 +20,7 @@
 #include "userland/lib/util/clock.h"
 
 #define WORTHWHILE_BYTES (16ULL << 20)
+#define COMPARE_SPEEDUP	 8 /* comparing a page is this much faster than copying it */
 #define PAUSE_MIN_MS	 2 /* between the rounds before the freeze */
 
 struct reply {
@@ -74,8 +75,7 @@ bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint6
 	resident_bytes(pids, &anonymous, &shared);
 	in_segments = shared_eligible_bytes(pids);
 	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
-	if (anonymous + in_segments < WORTHWHILE_BYTES || !write_tracking_works() ||
-	    task_readers_load(NULL) < 0)
+	if (anonymous + in_segments < WORTHWHILE_BYTES || !write_tracking_works() || !task_flags_reader())
 		return false;
 	in_private = eligible_anonymous(pids, anonymous);
 	*untracked = excess(anonymous, in_private) + excess(shared, in_segments);
@@ -95,7 +95,7 @@ static bool interrupted(int wait_ms)
 	return poll(&(struct pollfd){.fd = interrupter, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
-void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *caller)
+void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const struct tracker_hooks *caller)
 {
 	static struct sender_hooks for_sender = {.interrupted = interrupted};
 	struct rlimit files;
@@ -107,6 +107,7 @@ void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *calle
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
 	ckpt_events_before_round(); /* inject.c continues the calls that it interrupts */
 	segment_use_ipc_of(ipc_init);
+	private_start(flags_reader);
 	sender_start(stream, &for_sender);
 	sender_signal(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
@@ -124,9 +125,11 @@ static uint64_t collect(enum tracker_stage stage)
 static void running_round(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = NULL;
+	uint64_t marked;
 	bool settled;
 
-	sender_begin(collect(stage));
+	marked = collect(stage);
+	sender_begin(marked + shared_compared_bytes());
 	pids = must(hooks.pids());
 	async_io = async_io || settle_is_impossible(pids);
 	settled = !interrupted(0) && settle_calls(pids, interrupted);
@@ -157,6 +160,8 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 	pids = must(hooks.pids());
 	resident_bytes(pids, &anonymous, &shared);
 	round->untracked = excess(anonymous, private_bytes()) + excess(shared, shared_bytes());
+	round->untracked +=
+		(async_io ? private_bytes() + shared_bytes() : shared_compared_bytes()) / COMPARE_SPEEDUP;
 	return result(error);
 }
 
@@ -204,6 +209,7 @@ static void write_plan(const char *images)
 	int err;
 
 	private_forget_others(pids);
+	private_leave_forked(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
 	plan_link_processes(&plan);
@@ -276,13 +282,13 @@ int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_
 
 /* ---- the dump worker ---- */
 
-void tracker_prepare_criu(int tracker)
+void tracker_prepare_criu(unsigned int flags_reader)
 {
 	char id[16];
 
-	if (tracker < 0)
+	if (!flags_reader)
 		return;
-	snprintf(id, sizeof(id), "%u", task_flags_reader());
+	snprintf(id, sizeof(id), "%u", flags_reader);
 	setenv(MEMORY_FLAGS_ENV, id, 1);
 }
 

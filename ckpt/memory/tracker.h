@@ -40,10 +40,11 @@ struct tracker_hooks {
 struct tracker_round {
 	uint64_t bytes;	    /* sent in this round */
 	uint64_t left;	    /* changed during this round */
-	uint64_t untracked; /* the memory that is left to CRIU */
+	uint64_t untracked; /* the memory that is left to CRIU, and a share for compared memory */
 };
 
-void tracker_start(int stream, pid_t ipc_init, const struct tracker_hooks *hooks);
+/* `flags_reader` is the result of task_flags_reader() in the supervisor, whose fds a worker does not have. */
+void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const struct tracker_hooks *hooks);
 int tracker_round(struct tracker_round *result, char error[CKPT_ERROR_MAX]);
 /*
  * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the
@@ -60,8 +61,8 @@ struct tracker_totals {
 	uint64_t before, frozen; /* the bytes sent since the last tracker_round(), before and in the freeze */
 };
 
-/* Call before CRIU starts. */
-void tracker_prepare_criu(int tracker);
+/* Call before CRIU starts. `flags_reader` is 0 if there is no tracker. */
+void tracker_prepare_criu(unsigned int flags_reader);
 void tracker_tell(int tracker, enum tracker_news news);
 /* Returns 0, or -errno with a message in `error`. -EAGAIN means that another attempt may succeed. */
 int tracker_await(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX]);

@@ -41,6 +41,9 @@ void private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
 uint64_t private_bytes(void);
+void private_start(unsigned int flags_reader_id);
+/* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
+void private_leave_forked(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_forget_others(const pid_t *pids);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
@@ -55,6 +58,8 @@ uint64_t shared_bytes(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
 void shared_omit_files(int images);
 void shared_name_files(void);
+/* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
+uint64_t shared_compared_bytes(void);
 uint64_t shared_eligible_bytes(const pid_t *pids);
 
 #endif

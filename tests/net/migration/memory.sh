@@ -66,6 +66,18 @@ for parents in 'setsid sh -c "$0 $* &"; sleep infinity' 'setsid sh -c "($0 $* &)
 	memory_end
 done
 
+step "a foreground supervisor gets its application back and migrates it again"
+here=n1 there=n2 mib=8
+on n1 ssi-run --name front changing-memory 7000 $mib </dev/null &
+wait_get n1 'ports :7000' length 1 60
+talk_to front 7000
+ask 'do' write
+for _ in 1 2 3; do
+	migrate
+	streamed
+done
+memory_end
+
 step "together with a data directory"
 on n1 sh -c 'mkdir /var/lib/memory; head -c 8M /dev/urandom >/var/lib/memory/file'
 memory_begin data 8 --data /var/lib/memory --

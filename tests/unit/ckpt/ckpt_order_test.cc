@@ -121,7 +121,7 @@ int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
-void tracker_prepare_criu(int)
+void tracker_prepare_criu(unsigned int)
 {
 }
 void tracker_tell(int, enum tracker_news news)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "ckpt/datadir/data.h"
@@ -19,6 +20,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
@@ -162,11 +164,29 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 	return o;
 }
 
+/* The tracker learns of the worker only afterwards, so that it does not take it for a part of the application. */
+static int start_with_tracker(json_t *order)
+{
+	int ends[2], err;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0) {
+		json_decref(order);
+		return -EMFILE;
+	}
+	json_object_set_new(order, "flags_reader", json_integer(task_flags_reader()));
+	err = worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside, order,
+			    (int[]){lo_block_fd(), ends[0]}, 2);
+	if (!err)
+		migrate_memory_follow(ends[1]);
+	close(ends[0]);
+	close(ends[1]);
+	return err;
+}
+
 /* Starts CRIU, which does as much as it can while the application is still running. */
 static int launch_criu(json_t *args, const pid_t *pids)
 {
 	struct ckpt_outside o;
-	_close_ int tracker = -1;
 	int err = migrate_take_dir(args);
 
 	migrate_untracked();
@@ -181,11 +201,10 @@ static int launch_criu(json_t *args, const pid_t *pids)
 		return err;
 	migration.holder.on_message = on_dump_message;
 	migration.holder.ended = on_dump_exit;
-	if (migration.terms.memory_stream && (tracker = migrate_memory_follow()) < 0)
-		return -EMFILE;
+	if (migration.terms.memory_stream)
+		return start_with_tracker(make_dump_order(args, pids));
 	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside,
-			     make_dump_order(args, pids), (int[]){lo_block_fd(), tracker},
-			     tracker < 0 ? 1 : 2);
+			     make_dump_order(args, pids), (int[]){lo_block_fd()}, 1);
 }
 
 /* ---- CRIU is ready ---- */

@@ -7,10 +7,10 @@
 #include <sched.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 
 #include "ckpt/memory/tracker.h"
 #include "ckpt/processes.h"
+#include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -80,7 +80,8 @@ static int track(struct jsonline *to, json_t *order, int stream)
 
 	prctl(PR_SET_NAME, "ssi-tracker");
 	supervisor = to;
-	tracker_start(stream, ipc_init(), &(struct tracker_hooks){.pids = list_pids, .progress = progress});
+	tracker_start(stream, ipc_init(), (unsigned int)field_int(order, "flags_reader"),
+		      &(struct tracker_hooks){.pids = list_pids, .progress = progress});
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
@@ -169,6 +170,7 @@ void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)
 	migrate_memory_stop();
 	tracker.rq = rq;
 	tracker.bytes = 0;
+	json_object_set_new(args, "flags_reader", json_integer(task_flags_reader()));
 	*tracker.error = '\0';
 	tracker.worker.on_message = on_tracker_message;
 	tracker.worker.ended = on_tracker_exit;
@@ -202,17 +204,14 @@ const char *migrate_memory_error(void)
 				   : "the memory is not being tracked";
 }
 
-int migrate_memory_follow(void)
+void migrate_memory_follow(int worker)
 {
 	json_t *command = command_for("finish");
-	int ends[2] = {-1, -1};
 
 	/* If the tracker has just died, the worker finds its end of the socket closed. */
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 && tracker.worker.busy)
-		jsonline_send(&tracker.worker.line, command, &ends[1], 1);
-	close_fd(&ends[1]);
+	if (tracker.worker.busy)
+		jsonline_send(&tracker.worker.line, command, &worker, 1);
 	json_decref(command);
-	return ends[0];
 }
 
 void migrate_memory_hurry(void)

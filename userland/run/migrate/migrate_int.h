@@ -307,8 +307,8 @@ bool migrate_parent_stale(const pid_t *pids);
 json_t *migrate_memory_offer(const pid_t *pids);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
-/* Makes the tracker continue on its own until the freeze. Returns the dump worker's socket to it, or -1. */
-int migrate_memory_follow(void);
+/* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */
+void migrate_memory_follow(int worker);
 /* Gives the tracker real-time priority. */
 void migrate_memory_hurry(void);
 /* Adds the tracker's bytes from the worker's "held" to the reply to `dump`. */

@@ -105,6 +105,14 @@ int ckpt_data_pack(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("directories");
 }
+int ckpt_data_mark_streamed(const char *, char[CKPT_ERROR_MAX])
+{
+	return step("streamed directories");
+}
+bool ckpt_data_is_streamed(const char *)
+{
+	return false;
+}
 int ckpt_data_name(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("their names");

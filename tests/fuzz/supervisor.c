@@ -136,54 +136,35 @@ void enter_request(struct supervisor_request rq, json_t *args, int fd)
 	stub_request(rq, args, fd);
 }
 
-void migrate_check(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_round(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_ready(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_send(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_stdio(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
+#define STUB(name)                                                              \
+	void migrate_##name(struct supervisor_request rq, json_t *args, int fd) \
+	{                                                                       \
+		stub_request(rq, args, fd);                                     \
+	}
+STUB(check)
+STUB(round)
+STUB(ready)
+STUB(dump)
+STUB(send)
+STUB(recv)
+STUB(restore)
+STUB(resume)
+STUB(thaw)
+STUB(discard)
+STUB(stdio)
+STUB(moved)
+STUB(place)
+STUB(share)
+STUB(seal)
+STUB(load)
+STUB(data_send)
+STUB(data_round)
+STUB(data_recv)
+STUB(memory_track)
+STUB(memory_round)
+STUB(memory_recv)
+STUB(throttle)
+
 void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 {
 	run.state = RUN_PAUSED;
@@ -203,26 +184,9 @@ void freeze_over(void)
 {
 	run.state = RUN_RUNNING;
 }
-void migrate_place(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_share(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
 void migrate_requester_gone(unsigned int conn)
 {
 	(void)conn;
-}
-
-void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-void migrate_load(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
 }
 
 static void connected(int fd)

@@ -112,7 +112,8 @@ static void sort_waiting(struct backlog *b)
 	struct backlog_entry *e;
 	size_t n = 0;
 
-	TAILQ_FOREACH(e, &b->waiting, link) all[n++] = e;
+	TAILQ_FOREACH(e, &b->waiting, link)
+		all[n++] = e;
 	qsort(all, n, sizeof(*all), by_order);
 	TAILQ_INIT(&b->waiting);
 	for (size_t i = 0; i < n; i++)
@@ -159,11 +160,11 @@ struct queued_job *backlog_front(struct backlog *b, const struct plan *p,
 
 	if (b->unsorted)
 		sort_waiting(b);
-	TAILQ_FOREACH(e, &b->admitted, link) room++;
+	TAILQ_FOREACH(e, &b->admitted, link)
+		room++;
 	jobs = must(calloc(room, sizeof(*jobs)));
 	*n = 0;
-	TAILQ_FOREACH(e, &b->admitted, link)
-	{
+	TAILQ_FOREACH(e, &b->admitted, link) {
 		if (!skip(&e->job))
 			jobs[(*n)++] = e->job;
 	}

@@ -182,8 +182,7 @@ void pending_list_absent(const char *app, json_t *list)
 	const struct pending *p;
 	json_t *added;
 
-	TAILQ_FOREACH(p, &all, entry)
-	{
+	TAILQ_FOREACH(p, &all, entry) {
 		if (p->state >= PENDING_REPLAYS || !connection_of(p, &server, &client) ||
 		    server->place != END_HERE || strcmp(server->app, app))
 			continue;
@@ -296,8 +295,7 @@ void pending_resume(const char *app)
 	struct end *server, *client;
 	struct pending *p;
 
-	TAILQ_FOREACH(p, &all, entry)
-	{
+	TAILQ_FOREACH(p, &all, entry) {
 		if (!connection_of(p, &server, &client) || !end_moves(server->place) ||
 		    strcmp(server->app, app))
 			continue;

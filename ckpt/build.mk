@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call lib,ckpt,$(filter-out ckpt/preload/%,$(sort $(wildcard ckpt/*.c ckpt/*/*.c))))
 
-# This library is preloaded into CRIU.
+# This library is preloaded into CRIU. It needs only libc, because CRIU may also load it as a plugin where symbolic
+# links, such as those of shared libraries, are not followed.
 ADOPT := $(O)/bin/ssi-adopt.so
 ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
 	$(patsubst %,ckpt/task/%.c,attributes compare posix_locks ranges remote restore state state_file undo) \
@@ -16,5 +17,5 @@ DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)
 	$(call say,LD,$@)
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -s -shared -Wl,-z,defs -o $@ $^ -llz4
+	$(Q)$(CC) $(LDFLAGS) -s -shared -Wl,-z,defs -o $@ $^ -l:liblz4.a -Wl,--exclude-libs,ALL
 INSTALL_LIBEXEC += $(ADOPT)

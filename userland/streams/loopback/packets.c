@@ -139,19 +139,23 @@ static void route(const struct packet_frame *f, bool by_lo)
 		split_keep(c, f, by_lo);
 		break;
 	case WAY_REFUSED:
-		refuse(&p, by_lo ? NULL : f->origin);
+		if (!is_syn(&p)) /* a repeated SYN looks for the server again */
+			refuse(&p, by_lo ? NULL : f->origin);
 		break;
 	}
 }
 
-/* If the ports are in use, reset the SYN so that the client picks another port instead of retrying for minutes. */
+/*
+ * If another connection uses the ports, reset the SYN so that the client picks another port instead of
+ * retrying for minutes. In case of doubt, drop the SYN, because its retransmission will be decided.
+ */
 static void receive_syn(const struct packet_frame *f, const struct packet *p)
 {
 	if (listener_moves_affect(&p->pair))
 		listener_moves_defer(&p->pair, f->origin);
 	else if (tcp_call_in(&p->pair, f->origin))
 		route(f, false);
-	else
+	else if (!tcp_call_is_ambiguous(&p->pair))
 		refuse(p, f->origin);
 }
 

@@ -92,6 +92,14 @@ static bool is_open(const struct loopback_pair *p)
 	return state > 0 && state != TCP_TIME_WAIT && state != TCP_SYN_RECV;
 }
 
+bool tcp_call_is_ambiguous(const struct loopback_pair *p)
+{
+	struct end *caller, *called;
+
+	return (split_find(p, &caller, &called) && end_moves(caller->place)) ||
+	       local_socket(p) == TCP_SYN_SENT;
+}
+
 /*
  * Is another client, on this node or a third one, connected to this server from the same port? An unfinished
  * handshake does not count, because its client may have migrated. Neither does an entry that only forwards,

@@ -21,5 +21,10 @@ void tcp_call_found(const struct port_answer *a);
  * same ports.
  */
 struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node);
+/*
+ * Could the local socket that uses the ports of this remote SYN be the SYN's own client? The client may
+ * have resumed on another node already, or may have arrived here before its SYN.
+ */
+bool tcp_call_is_ambiguous(const struct loopback_pair *p);
 
 #endif

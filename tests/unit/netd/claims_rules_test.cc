@@ -98,6 +98,9 @@ TEST(ClaimsPort, ReleasedWithoutListener)
 	EXPECT_EQ(CLAIMS_END, rule(p)) << "a loopback port has no remote connections";
 	p.claim_moves = true;
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p)) << "the target may not have claimed the loopback port yet";
+	p.claim_moves = false;
+	p.unreplaced = true;
+	EXPECT_EQ(CLAIMS_RECHECK, rule(p)) << "the target's claim may follow the end of the migration";
 }
 
 TEST(ClaimsPort, KeptWhileSocketsAreUnknown)

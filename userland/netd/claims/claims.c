@@ -27,6 +27,7 @@
 #define UNREAD_MS	 2000
 #define RECHECK_MIN_MS	 20
 #define RECHECK_MAX_MS	 1000
+#define HANDOVER_MS	 10000 /* after this time, a migrated application is presumed to have closed the port */
 #define BATCH_MAX	 1024 /* maximum claims per log entry */
 
 static uint32_t self_of(const struct claims *c)
@@ -166,6 +167,27 @@ static void refresh_comm(struct claims_sock *s)
 		s->comm[strcspn(s->comm, "\n")] = '\0';
 }
 
+/*
+ * The switchover does not transfer loopback claims. The target makes its own, which may be committed after
+ * the migration has ended.
+ */
+static bool is_unreplaced(const struct claims *c, const struct port_key *k, const char *app)
+{
+	struct port_key theirs = *k;
+	const struct kddm_object *obj;
+	struct port_value v = {};
+	struct app_value a;
+
+	if (!objects_app(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
+	    llabs(realtime_ms() - (int64_t)a.moved_ms) > HANDOVER_MS)
+		return false;
+	theirs.node = a.node;
+	obj = kddm_find(c->netd->sets.ports, &theirs, sizeof(theirs));
+	if (obj)
+		object_read(obj, &v, sizeof(v));
+	return strcmp(v.app, app);
+}
+
 /* Collects the input for the claim rules. `s` is a local socket that uses the port, or NULL. */
 static struct claims_port port_of(const struct claims *c, const struct port_key *k,
 				  const struct kddm_object *obj, const struct claims_sock *s)
@@ -182,6 +204,7 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 		p.owner = obj->owner;
 		object_read(obj, &p.claim, sizeof(p.claim));
 		p.claim_moves = objects_move(sets, p.claim.app, NULL, NULL);
+		p.unreplaced = p.local && is_unreplaced(c, k, p.claim.app);
 		p.claim_busy = p.claim.state == PORT_HOLD && c->events->busy(c->netd, p.claim.app);
 		p.opening = datapath_opening_pending(c->netd->datapath, k);
 	}
@@ -357,6 +380,9 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 	verdict = claims_rule_port(&p);
 	switch (verdict) {
 	case CLAIMS_LEAVE:
+		return 1;
+	case CLAIMS_RECHECK:
+		schedule_recheck(c, k);
 		return 1;
 	case CLAIMS_TAKE:
 		return take(c, b, k, s);

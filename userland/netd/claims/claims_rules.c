@@ -76,7 +76,7 @@ static enum claims_verdict verdict_without_socket(const struct claims_port *p)
 	if (p->claim_moves)
 		return CLAIMS_LEAVE;
 	if (p->local)
-		return CLAIMS_END;
+		return p->unreplaced ? CLAIMS_RECHECK : CLAIMS_END;
 	return p->claim.flags & PORT_SOURCE ? CLAIMS_END_OUTGOING : CLAIMS_END_SERVED;
 }
 

@@ -52,11 +52,12 @@ bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, c
 
 struct claims_port {
 	uint32_t self;	/* this node */
-	bool local;	/* loopback port, recorded for display only */
+	bool local;	/* a loopback port, whose claim leads localhost clients to the application */
 	bool claimed;	/* a claim exists, and the next fields are valid */
 	uint32_t owner; /* owning node, or 0 */
 	struct port_value claim;
 	bool claim_moves;  /* the claim's application is migrating between any two nodes */
+	bool unreplaced;   /* `local`: the application has just left, and its new node has no claim yet */
 	bool claim_busy;   /* the claim's application is being checkpointed or restored here */
 	bool opening;	   /* this node's claim may not have reached the default responder yet */
 	bool bound;	   /* a local application socket uses the port */
@@ -67,6 +68,7 @@ struct claims_port {
 
 enum claims_verdict {
 	CLAIMS_LEAVE,	     /* do nothing */
+	CLAIMS_RECHECK,	     /* do nothing, and decide again soon */
 	CLAIMS_TAKE,	     /* unclaimed: claim it, unless the leasing node uses it */
 	CLAIMS_RETAKE,	     /* pinned to this node, which has failed since: take it back */
 	CLAIMS_RENEW,	     /* already owned by this node: refresh the socket details */

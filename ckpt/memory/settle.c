@@ -23,6 +23,7 @@ struct busy_thread {
 	pid_t pid, tid;
 	uint64_t reads,
 		user_ticks; /* at the first look; the ticks also at the last look that found it blocked */
+	bool direct; /* its process is known to have a descriptor for direct I/O */
 };
 
 static bool read_text(const struct busy_thread *t, const char *name, char *text, size_t size)
@@ -104,9 +105,27 @@ static uint64_t user_ticks(const struct busy_thread *t)
 	return stat.user_ticks;
 }
 
+static bool has_direct_descriptor(const struct busy_thread *t)
+{
+	_closedir_ DIR *d = NULL;
+	char path[64], text[128];
+	unsigned int flags;
+	struct dirent *e;
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/fdinfo", t->pid, t->tid);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		snprintf(path, sizeof(path), "fdinfo/%d", atoi(e->d_name));
+		if (read_text(t, path, text, sizeof(text)) && sscanf(text, "pos: %*d flags: %o", &flags) == 1 &&
+		    flags & O_DIRECT)
+			return true;
+	}
+	return false;
+}
+
 /*
- * The user time in stat is scaled, and also grows while a thread runs in the kernel. It therefore counts only
- * if the thread has run for more than a whole tick without blocking.
+ * A thread that has run for more than a whole tick without blocking has finished a copy that the CPU makes.
+ * That proves nothing about a device, because the user time in stat is scaled and also grows in the kernel.
  */
 static bool has_left_call(struct busy_thread *t)
 {
@@ -117,7 +136,10 @@ static bool has_left_call(struct busy_thread *t)
 		return true;
 	if (activity == IN_CALL)
 		t->user_ticks = user_ticks(t);
-	return activity == RUNNING && ticks >= t->user_ticks + USER_TICKS;
+	if (activity != RUNNING || ticks < t->user_ticks + USER_TICKS)
+		return false;
+	t->direct = t->direct || has_direct_descriptor(t);
+	return !t->direct;
 }
 
 static size_t list_busy(const pid_t *pids, struct busy_thread **list)

@@ -86,6 +86,18 @@ for node in n1 n2; do
 	rolls_back .
 done
 
+step "pre-copy: the target does not read for longer than a peer may be silent"
+migrate_until pre-copy
+on n2 pkill -STOP criu
+on n1 tc qdisc del dev eth0 root
+is_stalled() { on n1 ss -Htin | has -E 'backoff:([5-9]|[1-9][0-9])'; }
+wait_for "the fifth probe of the closed window" 30 is_stalled
+on n2 pkill -CONT criu
+wait "$migration" || fail "$(cat "$TMP/out")"
+here=n2 there=n1
+migrate
+wait_for "nothing is left" 60 is_clean
+
 # The answer has the number of changes.
 has_changed() { [ "$(ask check)" != "$1" ]; }
 

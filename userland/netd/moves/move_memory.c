@@ -34,12 +34,14 @@ void move_memory_choose(struct move_source *s, json_t *answer)
 static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
+	json_t *hello;
 
 	if (!s->memory_stream)
 		return false;
 	s->alone = s->alone && field_true(offer_of(s), "alone");
-	return move_steps_stream(s, "move-memory",
-				 move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false));
+	hello = move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false);
+	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
+	return move_steps_stream(s, "move-memory", hello);
 }
 
 const struct step source_memory_stream = {.begin = open_stream,

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
-# Draws downtime against connections on logarithmic axes. Each input line has the number of connections, the
-# downtime with netssi and the downtime with plain CRIU, in milliseconds. The lines are sorted.
+# Draws downtime against a quantity, whose name is the variable `axis`, on logarithmic axes. Each input line has
+# the quantity, the downtime with netssi and the downtime with plain CRIU, in milliseconds. The lines are sorted.
 function log10(v) { return log(v) / log(10) }
 function x(n) { return 80 + 500 * log10(n) / decades }
 function y(ms) { return 320 - 270 * (log10(ms) - 1) / (top - 1) }
@@ -17,15 +17,15 @@ function curve(ms, name, colour, offset,	i, points) {
 	printf "<polyline points=\"%s\" fill=\"none\" stroke=\"%s\" stroke-width=\"2\"/>\n", points, colour
 	text(x(count[NR]) + 14, y(ms[NR]) + 4, "start", colour, name)
 }
-BEGIN { decades = 4; top = 4 }
+BEGIN { decades = 3; top = 4 }
 {
 	count[NR] = $1; ours[NR] = $2; plain[NR] = $3
-	while ($1 > 10 ^ decades) decades++
+	while ($1 > 1.1 * 10 ^ decades) decades++
 	while ($2 > 10 ^ top || $3 > 10 ^ top) top++
 }
 END {
 	print "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 690 380\" font-family=\"sans-serif\" font-size=\"13\">"
-	print "<title>Downtime of a Redis migration against the number of TCP connections</title>"
+	print "<title>Downtime of a Redis migration against " axis "</title>"
 	print "<rect width=\"690\" height=\"380\" fill=\"white\"/>"
 	text(330, 24, "middle", "#222", "Downtime of a Redis migration")
 	for (i = 1; i <= top; i++) {
@@ -34,7 +34,7 @@ END {
 	}
 	for (i = 0; i <= decades; i++)
 		text(x(10 ^ i), 342, "middle", "#555", 10 ^ i)
-	text(330, 366, "middle", "#555", "TCP connections")
+	text(330, 366, "middle", "#555", axis)
 	curve(plain, "CRIU alone", "#b4540a", -10)
 	curve(ours, "netssi", "#1560bd", 20)
 	print "</svg>"

@@ -23,7 +23,7 @@ struct busy_thread {
 	pid_t pid, tid;
 	uint64_t reads,
 		user_ticks; /* at the first look; the ticks also at the last look that found it blocked */
-	bool direct; /* its process is known to have a descriptor for direct I/O */
+	bool direct;	    /* its process is known to have a descriptor for direct I/O */
 };
 
 static bool read_text(const struct busy_thread *t, const char *name, char *text, size_t size)
@@ -116,8 +116,8 @@ static bool has_direct_descriptor(const struct busy_thread *t)
 	d = opendir(path);
 	while (d && (e = readdir(d))) {
 		snprintf(path, sizeof(path), "fdinfo/%d", atoi(e->d_name));
-		if (read_text(t, path, text, sizeof(text)) && sscanf(text, "pos: %*d flags: %o", &flags) == 1 &&
-		    flags & O_DIRECT)
+		if (read_text(t, path, text, sizeof(text)) &&
+		    sscanf(text, "pos: %*d flags: %o", &flags) == 1 && flags & O_DIRECT)
 			return true;
 	}
 	return false;

@@ -89,6 +89,7 @@ help:
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
 	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files'
 	@echo 'sudo make deb        build Debian packages in $(O)/deb'
+	@echo 'sudo make bundle     build a tar archive, a deb and an rpm for other distributions in $(O)/bundle'
 	@echo 'sudo make tree       create or update the Debian 13 root file system used for builds and tests ($(TREE))'
 	@echo 'make clean           remove the build output; distclean also removes the Debian 13 root file system'
 	@echo

@@ -17,6 +17,6 @@ INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packagi
 deb: all
 	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$$(gcc -print-multiarch) MANIFEST=$(O)/deb/manifest
 	$(Q)scripts/pack $(O)/deb
-include packaging/netboot/build.mk
+include packaging/bundle/build.mk packaging/netboot/build.mk
 FULL_VM_TESTS += tests/vm/packages.sh
 FULL_TESTS += $(addprefix tests/full/,clone.sh lintian.sh)

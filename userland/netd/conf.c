@@ -17,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/trim.h"
+#include "userland/lib/util/installed.h"
 
 #define DEFAULT_PORT 7946
 
@@ -161,7 +162,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	gethostname(c->name, sizeof(c->name) - 1);
 	strcpy(c->transport, "auto");
 	strcpy(c->bulk, "tcp");
-	strcpy(c->criu, "criu");
+	snprintf(c->criu, sizeof(c->criu), "%s", installed_tool("criu"));
 	strcpy(c->connections, "auto");
 	strcpy(c->local_tcp, "auto");
 	strcpy(c->datapath, "auto");

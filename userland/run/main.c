@@ -29,6 +29,7 @@
 #include "userland/lib/proto/unit.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/installed.h"
 #include "userland/run/app/restart.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/base/cgroup.h"
@@ -474,7 +475,7 @@ static int test_fast_path(const char *criu)
 {
 	char error[CKPT_ERROR_MAX];
 
-	if (fastpath_probe(criu, app_libexec("ssi-adopt.so"), error) == 0)
+	if (fastpath_probe(criu, installed_helper("ssi-adopt.so"), error) == 0)
 		return 0;
 	puts(error);
 	return 1;

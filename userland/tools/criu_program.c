@@ -12,6 +12,7 @@
 
 #include "conf_value.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/installed.h"
 
 static void close_pipe(FILE **f)
 {
@@ -40,7 +41,7 @@ void criu_program_probe(struct criu_program *criu)
 {
 	struct utsname u;
 
-	strcpy(criu->path, "criu"); /* default: search PATH */
+	snprintf(criu->path, sizeof(criu->path), "%s", installed_tool("criu"));
 	conf_value("criu", criu->path, sizeof(criu->path));
 	ask_version(criu);
 	uname(&u);

@@ -38,31 +38,9 @@
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/notice.h"
+#include "userland/lib/util/installed.h"
 
 /* ---- Code that runs in a child of PID 1 ---- */
-
-const char *app_libexec(const char *name)
-{
-	static char path[PATH_MAX + 64];
-	char self[PATH_MAX];
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	char *slash;
-
-	self[n > 0 ? n : 0] = '\0';
-	slash = strrchr(self, '/');
-	if (slash)
-		*slash = '\0';
-	snprintf(path, sizeof(path), "%s/%s", self, name);
-	if (access(path, X_OK) == 0)
-		return path;
-	snprintf(path, sizeof(path), "%s/../libexec/netssi/upgraded/%s", self,
-		 name); /* see scripts/install */
-	if (access(path, X_OK) < 0)
-		snprintf(path, sizeof(path), "%s/../libexec/netssi/%s", self, name);
-	if (access(path, X_OK) == 0 && realpath(path, self))
-		snprintf(path, sizeof(path), "%s", self);
-	return path;
-}
 
 /*
  * A first start inherits the directory from the supervisor, and on the user's node also the attributes. A
@@ -218,8 +196,9 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	set_instructions(o);
 	if (!o->calls_all)
 		calls_hide();
-	execv(app_libexec("ssi-init"), argv);
-	dprintf(2, "ssi-run: error: %s: %s; reinstall netssi\n", app_libexec("ssi-init"), strerror(errno));
+	execv(installed_helper("ssi-init"), argv);
+	dprintf(2, "ssi-run: error: %s: %s; reinstall netssi\n", installed_helper("ssi-init"),
+		strerror(errno));
 	return RUN_EXIT;
 }
 
@@ -233,7 +212,7 @@ int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
 	snprintf(pid, sizeof(pid), "%d", MAIN_PID);
-	execv(app_libexec("ssi-init"), argv);
+	execv(installed_helper("ssi-init"), argv);
 	return RUN_EXIT;
 }
 

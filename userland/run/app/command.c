@@ -16,6 +16,7 @@
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/installed.h"
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start_record.h"
@@ -57,7 +58,7 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 		calls_hide();
 	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
 	    setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
-		image_launch(app_libexec("ssi-init"), argv);
+		image_launch(installed_helper("ssi-init"), argv);
 	return RUN_EXIT;
 }
 

@@ -86,12 +86,6 @@ void run_end(int code);
 void run_report(void);
 
 /* app.c */
-/*
- * Returns the path of a netssi helper, either next to this program (in a build directory) or in the
- * installed libexec directory. A path is used because the file must be reachable through the application's
- * own mount namespace. The string is valid until the next call.
- */
-const char *app_libexec(const char *name);
 /* Returns the arguments with which ssi-init runs `cmd` as the application's user, or NULL. */
 char **app_init_argv(const struct run_opts *o, char *const *cmd);
 int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */

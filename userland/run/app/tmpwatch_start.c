@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/proto/tmpwatch.h"
+#include "userland/lib/util/installed.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/worker.h"
@@ -30,7 +31,7 @@ static void __attribute__((noreturn)) exec_watcher(int listener)
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	if (chdir("/") == 0)
-		execve(app_libexec("ssi-tmpwatch"), (char *[]){(char *)"ssi-tmpwatch", NULL},
+		execve(installed_helper("ssi-tmpwatch"), (char *[]){(char *)"ssi-tmpwatch", NULL},
 		       (char *[]){NULL});
 	_exit(1);
 }

@@ -24,6 +24,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/installed.h"
 #include "userland/run/image/login.h"
 
 #define SHA256_TEXT  65
@@ -85,7 +86,7 @@ static void __attribute__((noreturn)) exec_tool(const struct import *im, const s
 	umask(022);
 	image_login_select(im->reference);
 	if (!t->confined || confine(im->work) == 0)
-		execvp(t->argv[0], (char *const *)t->argv);
+		execvp(installed_tool(t->argv[0]), (char *const *)t->argv);
 	dprintf(2, "%s", strerror(errno));
 	_exit(errno == ENOENT ? NOT_FOUND : 1);
 }
@@ -188,8 +189,8 @@ static int run_tool(struct import *im, const struct tool *t)
 		return failed(im, t->argv[0], full ? -ENOSPC : -ECANCELED);
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != NOT_FOUND)
 		return status ? tool_failed(im, t->argv[0], errors) : 0;
-	snprintf(im->error, sizeof(im->error),
-		 "%s is not installed; run: apt install skopeo umoci erofs-utils", t->argv[0]);
+	snprintf(im->error, sizeof(im->error), "%s is not installed; run: %s skopeo umoci erofs-utils",
+		 t->argv[0], install_command());
 	return -1;
 }
 

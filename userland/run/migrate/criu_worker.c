@@ -19,6 +19,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/util/installed.h"
 #include "userland/run/migrate/migrate_int.h"
 
 static struct jsonline supervisor_conn = {.fd = -1}; /* connection to the supervisor */
@@ -167,7 +168,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 	open_sockets_forget();
 	return (struct ckpt_job){
 		.criu = field_string(order, "criu"),
-		.preload = app_libexec("ssi-adopt.so"),
+		.preload = installed_helper("ssi-adopt.so"),
 		.streams = field_true(order, "streams") ? run.opts.name : NULL,
 		.dir = field_string(order, "dir"),
 		.parent = field_string(order, "parent"),

@@ -170,6 +170,7 @@ int ckpt_dump(struct ckpt_job *j)
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
 	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
 	/* The processes stay frozen until it is decided on which node the application resumes. */
+	j->criu_socket = criu.sock;
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (err)
 		lo_block_set(j->lo_block, LO_BLOCK_OFF);

@@ -74,7 +74,7 @@ struct ckpt_job {
 	 */
 	int (*reached)(struct ckpt_job *j, enum ckpt_point at);
 	/* Results. */
-	int criu_socket;      /* restore, from CKPT_HELD on: connected to CRIU, and hangs up when it exits */
+	int criu_socket;      /* from CKPT_HELD on: connected to CRIU, and hangs up when it exits */
 	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
 	uint64_t memory_before, memory_frozen, memory_compared; /* dump: as in struct tracker_totals */
 	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */

@@ -7,6 +7,6 @@
 #define CRIU_LOCKS_NAME	 "filelocks.img"
 
 enum lock_field { LOCK_KIND = 1, LOCK_TYPE, LOCK_PID, LOCK_FD, LOCK_START, LOCK_LENGTH };
-enum lock_kind { LOCK_KIND_POSIX = 1, LOCK_KIND_FLOCK = 2 };
+enum lock_kind { LOCK_KIND_POSIX = 1, LOCK_KIND_FLOCK = 2, LOCK_KIND_OFD = 4 };
 
 #endif

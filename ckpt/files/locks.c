@@ -4,6 +4,7 @@
  * the frozen source process still holds its locks, and releasing them briefly could let another process
  * take them. The target therefore tests the locks first: once with the list built during the check, and
  * again with the images, because the program may have taken more locks in between.
+ * handover.h describes the exception for directories that only the application uses.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +18,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/criu_locks.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/task/locks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/file_lock.h"
 #include "userland/lib/util/grow.h"
@@ -183,6 +185,18 @@ static bool name_of(struct opened *o, uint64_t pid, uint64_t fd, char name[PATH_
 	return text.at && snprintf(name, PATH_MAX, "%.*s", (int)(text.end - text.at), text.at) < PATH_MAX;
 }
 
+/*
+ * After a handover, the locks are hidden from CRIU and taken after the switchover. A target that failed while it
+ * held them would keep the source from taking them back until the file server's lease had expired.
+ */
+static int defer_locks(int dir, char error[CKPT_ERROR_MAX])
+{
+	if (renameat(dir, CRIU_LOCKS_NAME, dir, LOCKS_LATE_FILE) == 0 || errno == ENOENT)
+		return 0;
+	snprintf(error, CKPT_ERROR_MAX, "cannot rename the image of the file locks: %s", strerror(errno));
+	return -EIO;
+}
+
 int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -191,6 +205,8 @@ int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 	char name[PATH_MAX];
 	struct rpc_reader m;
 
+	if (faccessat(dir, LOCKS_HANDED_FILE, F_OK, 0) == 0)
+		return defer_locks(dir, error);
 	/* Without locks, the image is missing or empty. CRIU reports any problem with files.img itself. */
 	if (image_open(&locks, dir, CRIU_LOCKS_NAME, CRIU_IMAGE_LOCKS) < 0 ||
 	    locks.messages.at == locks.messages.end ||

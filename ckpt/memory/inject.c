@@ -29,7 +29,6 @@
 #include "userland/lib/util/grow.h"
 
 #define STOP_LIMIT_S 1 /* for a thread in uninterruptible sleep; the others are stopped meanwhile */
-#define OPTIONS	     (PTRACE_O_TRACESYSGOOD | PTRACE_O_SUSPEND_SECCOMP)
 
 struct threads {
 	pid_t *tid;
@@ -76,7 +75,7 @@ static bool interrupt_new(struct threads *all, pid_t pid)
 
 		if (!tid || is_seized(all, tid))
 			continue;
-		if (trace(PTRACE_SEIZE, tid, 0, OPTIONS) < 0) {
+		if (trace(PTRACE_SEIZE, tid, 0, REMOTE_OPTIONS) < 0) {
 			if (errno == ESRCH)
 				continue;
 			return false;
@@ -145,7 +144,7 @@ static bool may_be_in_sequence(pid_t tid)
 static bool create_in(pid_t tid, int process, int *fds, int n)
 {
 	struct remote r = {.tid = tid};
-	bool created = trace(PTRACE_SETOPTIONS, tid, 0, OPTIONS | PTRACE_O_EXITKILL) == 0;
+	bool created = trace(PTRACE_SETOPTIONS, tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) == 0;
 
 	for (int i = 0; created && i < n; i++) {
 		/* This kind of userfaultfd needs no privilege. */

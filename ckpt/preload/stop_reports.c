@@ -134,7 +134,7 @@ static void release_threads(pid_t pid)
 		closedir(d);
 }
 
-static uint64_t pending_signals(pid_t pid)
+uint64_t pending_signals(pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
 	unsigned long long pending = 0;

@@ -45,6 +45,7 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 	} else if (request == PTRACE_DETACH) {
 		same_cpu_end();
 		blocked_call_resume(tid);
+		released_locks_keep_stopped(tid);
 	}
 	errno = saved;
 }

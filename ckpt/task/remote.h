@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Runs system calls in a restored thread that has not resumed yet. The caller is the thread's tracer, which
- * is CRIU, and all threads of the process are stopped. CRIU has suspended the thread's seccomp filters.
+ * Runs system calls in a thread of a process whose threads are all stopped. The caller, usually CRIU, is the
+ * thread's tracer and has suspended its seccomp filters.
  *
  * Nothing touches the thread before the first call. remote_end() then puts back its registers, signal mask
  * and stack, and makes a stop signal pending again if the calls consumed one.
@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #define REMOTE_DATA_MAX 4096
+#define REMOTE_OPTIONS	(PTRACE_O_TRACESYSGOOD | PTRACE_O_SUSPEND_SECCOMP) /* of the tracer */
 
 struct remote {
 	pid_t tid;

@@ -24,7 +24,7 @@ __u32 task_range_lacks(const struct task_range *was, const struct tasks *is);
 /* ranges.c. Gives a range the properties in `lacks`. Returns 0 or the last -errno. */
 int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks);
 
-/* posix_locks.c */
+/* locks.c */
 int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX]);
 
 /* undo.c */

@@ -223,6 +223,8 @@ static const struct setting settings_table[] = {
 	{"directory", parse_directory,
 	 "an absolute path, optionally with an octal mode, such as /run/app:750", REPEATS | NOT_IN_IMAGE, 0,
 	 PATH_MAX - 1},
+	{"exclusive", parse_path, "the absolute path of a directory, without a final slash", REPEATS, 0,
+	 PATH_MAX - 1},
 	{"type", parse_type, "simple, notify or forking"},
 	{"pid-file", parse_path, "the absolute path of a file", 0, 0, PATH_MAX - 1},
 	{"pre", COMMAND},

@@ -11,6 +11,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/fastpath/fastpath.h"
+#include "ckpt/files/handover.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/fds.h"
@@ -170,6 +171,8 @@ static json_t *inspect(json_t *args)
 	reply = inspect_files(pids, split_conns, field_true(args, "notes"), checkpoint);
 	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), split_conns);
+	if (!checkpoint)
+		handover_omit(migrate_exclusive_dirs(), json_object_get(reply, "files"));
 	json_object_set_new(reply, "placement", ckpt_tasks_placement(pids));
 	json_object_update_new(reply, json_pack("{so sI sb si ss si so*}", "cpu", migrate_cpu(), "memory",
 						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),

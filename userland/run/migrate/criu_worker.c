@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/fastpath.h"
+#include "ckpt/files/handover.h"
 #include "ckpt/job.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/json_fields.h"
@@ -69,19 +70,26 @@ static void __attribute__((noreturn)) block_forever(void)
 		pause();
 }
 
-static int await_decision(void)
+static void release_locks(const struct ckpt_job *j)
 {
-	json_t *line = NULL;
-	const char *word;
-	bool go;
+	char error[CKPT_ERROR_MAX] = "";
 
-	if (jsonline_recv(&supervisor_conn, &line) <= 0)
-		block_forever();
-	word = field_string(line, "do");
-	go = word && strcmp(word, "go") == 0;
-	snprintf(resume_token, sizeof(resume_token), "%s", field_text(line, "permit"));
-	json_decref(line);
-	return go ? 0 : -ECANCELED;
+	handover_release(migrate_exclusive_dirs(), j->criu_socket, error);
+	send_field("unlocked", jsonline_string(error, CKPT_ERROR_MAX));
+}
+
+static int await_decision(const struct ckpt_job *j)
+{
+	for (;;) {
+		json_auto_t *line = NULL;
+
+		if (jsonline_recv(&supervisor_conn, &line) <= 0)
+			block_forever();
+		snprintf(resume_token, sizeof(resume_token), "%s", field_text(line, "permit"));
+		if (!field_equals(line, "do", "unlock"))
+			return field_equals(line, "do", "go") ? 0 : -ECANCELED;
+		release_locks(j);
+	}
 }
 
 static void take_resume_token(void)
@@ -103,7 +111,7 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 				(json_int_t)j->memory_before, "memory_frozen", (json_int_t)j->memory_frozen,
 				"memory_compared", (json_int_t)j->memory_compared)) < 0)
 		block_forever();
-	return await_decision();
+	return await_decision(j);
 }
 
 static int restore_ready(struct ckpt_job *j)
@@ -122,7 +130,7 @@ static int restore_held(struct ckpt_job *j)
 		block_forever();
 	json_decref(held);
 	if (ckpt_restored_wait(j, supervisor_conn.fd) == 0)
-		return await_decision();
+		return await_decision(j);
 	/* Report before CRIU cleans up. "still" means that no process has run. */
 	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
 	return -ECHILD;
@@ -199,7 +207,7 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
-	report_result(&j, ckpt_dump(&j));
+	report_result(&j, handover_write_back(migrate_exclusive_dirs(), j.error) ?: ckpt_dump(&j));
 	return 0;
 }
 

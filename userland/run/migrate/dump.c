@@ -339,6 +339,8 @@ static void on_dump_message(json_t *message)
 		migrate_collect_state();
 	} else if (json_object_get(message, "held")) {
 		migrate_held(message);
+	} else if (json_object_get(message, "unlocked")) {
+		migrate_locks_released(field_text(message, "unlocked"));
 	} else if (error) {
 		dump_failed(error, message);
 	} else if (json_object_get(message, "done") && run.state == RUN_FROZEN) {
@@ -361,6 +363,7 @@ static void on_dump_exit(void)
 		log_err("%s: CRIU was killed while the application was frozen; the application remains "
 			"stopped",
 			run.opts.name);
+		migrate_locks_released("CRIU exited unexpectedly");
 	} else if (migrate_is_source(migration.phase)) {
 		migrate_thaw_after_kill();
 		migrate_answer_error("try again", "CRIU exited unexpectedly");

@@ -183,7 +183,7 @@ void migrate_held(json_t *message)
 		migrate_data_last();
 	}
 	note_data();
-	n = validate_images(pids, &remedy, error) ?: write_rest(pids, &remedy, error);
+	n = validate_images(pids, &remedy, error) ?: migrate_locks_select(pids, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
 		json_t *reply;
 

@@ -15,6 +15,7 @@
  *   parent.c        source: validity of the parent images of an incremental dump
  *   dump.c          source: ready and dump, up to the freeze
  *   dump_state.c        source: state collected while the application is frozen
+ *   locks.c         source: handing over the locks of --exclusive
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
  *   takeover.c      target: the outcome if the worker is killed after `resume`
@@ -26,7 +27,7 @@
  *
  * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"resuming"},
  * {"running"}, {"done"} and {"error"}. After each of the first three it waits for {"do":"go"} or
- * {"do":"undo"}.
+ * {"do":"undo"}. A held dump also answers {"do":"unlock"} with {"unlocked"}, which has an error message or "".
  */
 #ifndef SSI_RUN_MIGRATE_INT_H
 #define SSI_RUN_MIGRATE_INT_H
@@ -47,6 +48,9 @@
 #define MIGRATE_PROGRAM	    "program.json"
 #define MIGRATE_LOG_CARRIED (64 << 10)
 
+/* Source: state of the locks in the --exclusive directories. */
+enum migrate_locks { LOCKS_HELD, LOCKS_RELEASING, LOCKS_RELEASED };
+
 /*
  * Options of a migration or checkpoint, and the capabilities of the nodes involved. They are taken from the
  * request that starts it (`ready`, `dump`, `recv` or `load`) and remain valid until the next such request.
@@ -66,6 +70,7 @@ struct migrate_terms {
 	bool pending;		   /* unaccepted localhost connections can be split too */
 	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
 	bool keep_images;	   /* set by `thaw`: keep the images for `seal` */
+	enum migrate_locks locks;  /* set by `send` */
 	/* Target only. */
 	bool from_checkpoint; /* the images come from a checkpoint */
 	bool reconnect;	      /* set by `restore`: also restore the checkpoint's TCP connections */
@@ -316,6 +321,17 @@ void migrate_memory_count(json_t *held, json_t *reply);
 /* Ends the tracking, if there is any. A dump in progress then rolls back. */
 void migrate_memory_stop(void);
 void migrate_memory_requester_gone(unsigned int conn);
+
+/* ---- locks.c: source ---- */
+
+/* Returns the array of the --exclusive directories, or NULL. */
+json_t *migrate_exclusive_dirs(void);
+int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX]);
+/* Calls `then` once the locks are released, or fails the current request. */
+void migrate_locks_release(void (*then)(void));
+void migrate_locks_released(const char *error);
+/* Call before the processes continue. After a failure, the application has ended and `thaw` has its reply. */
+bool migrate_locks_take_back(void);
 
 /* ---- dump.c, dump_state.c, thaw.c, criu_timeout.c: source ---- */
 

@@ -132,7 +132,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	if (migration.terms.keep_images && migration.rounds)
 		ckpt_mark(pids);
 	ckpt_dump_undo(&o, pids);
-	if (held)
+	if (held && migration.terms.locks == LOCKS_HELD)
 		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
 	migrate_set_phase(SOURCE_UNDOES);
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
@@ -163,6 +163,8 @@ void migrate_thawed(void)
 
 	migrate_set_watchdog(0, false);
 	freeze_still_end();
+	if (!migrate_locks_take_back())
+		return;
 	if (migration.dir[0])
 		ckpt_threads_release(pids, migration.dir);
 	ckpt_resumed(pids, migration.dir);

@@ -193,6 +193,13 @@ void migrate_send_early(int fd)
 		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
 }
 
+static void complete_images(void)
+{
+	if (worker_tell(&migration.mover, "end") < 0)
+		migrate_answer_error("try again",
+				     "there is no image stream, or the sending process was killed");
+}
+
 /* Complete images let the target restore the application, so the data directories must have arrived before. */
 static void end_early_send(void)
 {
@@ -200,9 +207,8 @@ static void end_early_send(void)
 		migrate_answer_error("the application continues to run; try again", migrate_data_error());
 	else if (migration.sent)
 		on_transfer_message(migration.sent);
-	else if (worker_tell(&migration.mover, "end") < 0)
-		migrate_answer_error("try again",
-				     "there is no image stream, or the sending process was killed");
+	else
+		migrate_locks_release(complete_images);
 }
 
 void migrate_send(struct supervisor_request rq, json_t *args, int fd)

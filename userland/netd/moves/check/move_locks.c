@@ -39,9 +39,10 @@ const char *move_locks_refuse(const char *path, json_t *file, const char **remed
 		return NULL;
 	same = !json_object_get(file, "ended") && stat(path, &st) == 0 &&
 	       field_int(file, "inode") == (json_int_t)st.st_ino;
-	*remedy = same ? "keep the file in a node-local place, such as /run, /tmp or an ssi-run --data "
-			 "directory; or have the application release the lock, and try again"
-		       : "stop the program that holds the lock on the target node";
+	*remedy =
+		same ? "if no other program uses the directory, start the application with --exclusive DIR; "
+		       "or keep the file in /run, /tmp or a --data directory"
+		     : "stop the program that holds the lock on the target node";
 	return same ? "the application has locked this file on shared storage, so the restored process "
 		      "could not acquire the lock"
 		    : "the application has locked this file, and another program holds a lock on it on the "

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "ckpt/files/handover.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/ptrace.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/criu/criu_locks.h"
+#include "ckpt/proc/fds.h"
+#include "ckpt/task/locks.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+
+#define CONFLICT_MS 3000 /* the target's killed processes release their locks asynchronously */
+#define STOP_MS	    20000
+#define STEP_US	    5000
+
+static struct {
+	struct task_lock *lock;
+	pid_t *owner; /* the host PID for each lock */
+	size_t n;
+} selected;
+
+/* ---- selecting ---- */
+
+static bool is_exclusive(json_t *dirs, const char *path)
+{
+	char on_node[PATH_MAX], real[PATH_MAX];
+	json_t *dir;
+	size_t i;
+
+	path = image_node_path(path, on_node);
+	json_array_foreach(dirs, i, dir)
+	{
+		size_t len = realpath(json_string_value(dir) ?: "", real) ? strlen(real) : 0;
+
+		if (len && strncmp(path, real, len) == 0 && (path[len] == '/' || !path[len]))
+			return true;
+	}
+	return false;
+}
+
+void handover_omit(json_t *dirs, json_t *files)
+{
+	const char *path;
+	json_t *file;
+
+	json_object_foreach(files, path, file)
+	{
+		if (json_object_get(file, "locks") && is_exclusive(dirs, path))
+			json_object_del(file, "locks");
+	}
+}
+
+static void keep_exclusive(json_t *dirs, pid_t pid, const struct task_lock *all, size_t n)
+{
+	const pid_t inner = fds_inner_pid(pid);
+	char path[PATH_MAX];
+
+	for (size_t i = 0; i < n && selected.n < n; i++) {
+		if (all[i].pid == inner && is_exclusive(dirs, task_lock_path(pid, &all[i], path))) {
+			selected.owner[selected.n] = pid;
+			selected.lock[selected.n++] = all[i];
+		}
+	}
+}
+
+static int put_selected(FILE *to, const void *unused)
+{
+	return fwrite(selected.lock, sizeof(*selected.lock), selected.n, to) == selected.n ? 0 : -EIO;
+}
+
+int handover_select(json_t *dirs, const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+{
+	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_free_ struct task_lock *all = NULL;
+	size_t n;
+	int err = task_locks_load(dir, CRIU_LOCKS_NAME, &all, &n);
+
+	selected.n = 0;
+	selected.lock = must(reallocarray(selected.lock, n + 1, sizeof(*selected.lock)));
+	selected.owner = must(reallocarray(selected.owner, n + 1, sizeof(*selected.owner)));
+	for (; !err && *pids; pids++)
+		keep_exclusive(dirs, *pids, all, n);
+	err = err ?: criu_image_replace(dir, LOCKS_HANDED_FILE, put_selected, NULL);
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot list the locks in the --exclusive directories: %s",
+			 strerror(-err));
+	return err;
+}
+
+/* ---- releasing ---- */
+
+/* An unlock writes back only the locked file, but a lock often protects other files, which may be mapped. */
+static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
+{
+	_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int err = fd < 0 || syncfs(fd) < 0 ? -errno : 0;
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "--exclusive %.800s: cannot write back the cached data: %s",
+			 dir, strerror(-err));
+	return err;
+}
+
+int handover_write_back(json_t *dirs, char error[CKPT_ERROR_MAX])
+{
+	int err = 0;
+
+	for (size_t i = 0; !err && i < json_array_size(dirs); i++)
+		err = write_back(json_string_value(json_array_get(dirs, i)) ?: "", error);
+	return err;
+}
+
+int handover_release(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
+{
+	int err = handover_write_back(dirs, error);
+
+	if (err)
+		return err;
+	if (send(criu_socket, LOCKS_RELEASE_REQUEST, sizeof(LOCKS_RELEASE_REQUEST), MSG_NOSIGNAL) < 0 ||
+	    TEMP_FAILURE_RETRY(recv(criu_socket, &err, sizeof(err), MSG_TRUNC)) != sizeof(err))
+		err = -ECHILD;
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot release the locks in the --exclusive directories: %s",
+			 err == -ECHILD ? "CRIU exited unexpectedly" : strerror(-err));
+	return err;
+}
+
+/* ---- taking back ---- */
+
+/* Attaching before the stop has taken effect could consume the signal, and let the other threads run. */
+static int attach(pid_t pid)
+{
+	const int64_t deadline = monotonic_ms() + STOP_MS;
+	char state;
+
+	while ((state = procfs_stat(pid).state) != 'T') {
+		if (state == 'X' || state == 'Z')
+			return -ESRCH;
+		if (monotonic_ms() > deadline)
+			return -ETIME;
+		usleep(STEP_US);
+	}
+	if (ptrace(PTRACE_SEIZE, pid, 0L, (long)(REMOTE_OPTIONS | PTRACE_O_EXITKILL)) < 0)
+		return -errno;
+	return TEMP_FAILURE_RETRY(waitpid(pid, NULL, __WALL)) < 0 ? -errno : 0;
+}
+
+static int take_back(pid_t pid, const struct task_lock *lock, int64_t deadline)
+{
+	struct remote r = {.tid = pid};
+	int err = attach(pid), late;
+
+	if (err)
+		return err;
+	while ((err = task_lock_set(&r, lock, lock->type)) == -EAGAIN && monotonic_ms() < deadline)
+		usleep(STEP_US);
+	late = remote_end(&r);
+	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
+	if (ptrace(PTRACE_DETACH, pid, 0L, 0L) < 0)
+		waitpid(pid, NULL, __WALL);
+	return err ?: late;
+}
+
+int handover_take_back(char error[CKPT_ERROR_MAX])
+{
+	const int64_t deadline = monotonic_ms() + CONFLICT_MS;
+	char path[PATH_MAX];
+	int err = 0;
+
+	for (size_t i = 0; !err && i < selected.n; i++) {
+		err = take_back(selected.owner[i], &selected.lock[i], deadline);
+		if (err)
+			snprintf(error, CKPT_ERROR_MAX, "the lock on %.800s could not be taken back: %s",
+				 task_lock_path(selected.owner[i], &selected.lock[i], path),
+				 task_lock_error(err));
+	}
+	return err;
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Source side: the supervisor's steps in handing over the locks of --exclusive. See ckpt/files/handover.h. */
+#include <signal.h>
+
+#include "ckpt/files/handover.h"
+#include "userland/run/app/loss.h"
+#include "userland/run/migrate/migrate_int.h"
+
+#define LOST_REMEDY \
+	"stop the other program that uses the directory, check the data, and start the application again"
+
+static void (*after_release)(void);
+
+json_t *migrate_exclusive_dirs(void)
+{
+	return json_object_get(run.opts.settings, "exclusive");
+}
+
+int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
+{
+	if (!migrate_exclusive_dirs() || migration.terms.checkpoint)
+		return 0;
+	return handover_select(migrate_exclusive_dirs(), pids, migration.dir, error);
+}
+
+void migrate_locks_release(void (*then)(void))
+{
+	if (!migrate_exclusive_dirs()) {
+		then();
+	} else if (worker_tell(&migration.holder, "unlock") < 0) {
+		migrate_answer_error("try again", "CRIU exited unexpectedly");
+	} else {
+		migration.terms.locks = LOCKS_RELEASING;
+		after_release = then;
+	}
+}
+
+void migrate_locks_released(const char *error)
+{
+	if (migration.terms.locks != LOCKS_RELEASING || migration.phase != SOURCE_SENDS)
+		return;
+	migration.terms.locks = LOCKS_RELEASED;
+	if (*error)
+		migrate_answer_error("check the directory and its file server, then try again", error);
+	else
+		after_release();
+}
+
+bool migrate_locks_take_back(void)
+{
+	const struct supervisor_request thaw = migration.rq;
+	const enum migrate_locks was = migration.terms.locks;
+	char error[CKPT_ERROR_MAX];
+
+	migration.terms.locks = LOCKS_HELD;
+	if (was == LOCKS_HELD || handover_take_back(error) == 0)
+		return true;
+	run_say("%s is killed, because %s", run.opts.name, error);
+	run_loss(error, 0, LOST_REMEDY);
+	run.state = RUN_RUNNING; /* a frozen application would be expected to run on the target */
+	app_ended(SIGKILL);
+	supervisor_ok(thaw, NULL);
+	return false;
+}

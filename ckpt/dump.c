@@ -23,6 +23,7 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "ckpt/root/watches.h"
+#include "ckpt/root/app_volume.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -154,6 +155,8 @@ int ckpt_dump(struct ckpt_job *j)
 	if (j->fastpath)
 		fastpath_load();
 	ckpt_prefault();
+	/* The second pass writes what has changed during the first. */
+	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);
 	err = err ?: j->reached(j, CKPT_READY);
 	if (!err) {
 		criu_raise_priority(&criu);
@@ -169,6 +172,7 @@ int ckpt_dump(struct ckpt_job *j)
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
 	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
+	err = err ?: app_volume_flush(false, j->error); /* CRIU may have created links there */
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	j->criu_socket = criu.sock;
 	err = err ?: j->reached(j, CKPT_HELD);

@@ -17,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "ckpt/root/watches.h"
+#include "ckpt/root/app_volume.h"
 
 int check_stat_inside(pid_t pid, const char *path, struct stat *st)
 {
@@ -109,12 +110,12 @@ bool check_is_sqlite(const struct ckpt_fd *f)
  */
 void check_database(struct check *c, const struct ckpt_fd *f)
 {
-	if (check_in_data_dirs(c->data, f->link) && check_is_sqlite(f))
+	if (check_in_data_dirs(c->data, f->link) && !app_volume_is(f->st.st_dev) && check_is_sqlite(f))
 		check_refuse_fd(
 			c, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",
-			"make the program close the database and try again; or stop the program, copy its "
-			"directory and start it on the target node");
+			"keep the database on a volume (netctl volume create, --volume), or make the program "
+			"close the database and try again");
 }
 
 static bool is_data_dir(char *const *data, const char *path)

@@ -594,11 +594,12 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 		return;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
 	if (has_database(fs, dir))
-		json_object_set_new(file, "remedy",
-				    json_sprintf("SQLite identifies an open database by its inode: stop the "
-						 "program, copy %s to the "
-						 "target node and start the program there",
-						 dir));
+		json_object_set_new(
+			file, "remedy",
+			json_sprintf(
+				"SQLite identifies an open database by its inode: stop the program, copy %s "
+				"to a volume with `netctl volume create --from`, and start it with --volume",
+				dir));
 	else if (!data_dirs_shared(dir) && data_dirs_taken(dir, "", other))
 		json_object_set_new(file, "remedy",
 				    json_sprintf("application %s also uses %s: make this program write to "

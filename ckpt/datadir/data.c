@@ -20,6 +20,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/layers.h"
+#include "ckpt/root/app_volume.h"
+#include "userland/lib/image/root.h"
 
 #define STREAMED    "data.streamed"
 #define SHM_ARCHIVE "shm.tar"
@@ -142,9 +144,11 @@ char *const *ckpt_data_real(char *const *dirs)
 	free(real);
 	while (dirs && dirs[n])
 		n++;
-	real = calloc(n + 1, sizeof(*real));
+	real = calloc(n + 2, sizeof(*real));
 	for (size_t i = 0; real && i < n; i++)
 		real[i] = data_real(dirs[i]);
+	if (real && app_volume.name && !image_root.file)
+		real[n] = data_real(app_volume.place);
 	return real;
 }
 

@@ -39,8 +39,8 @@ int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX]);
 bool ckpt_data_is_streamed(const char *images);
 
 /*
- * Returns the directories as the processes see them, with root-owned symlinks resolved. The result is valid
- * until the next call.
+ * Returns the directories as the processes see them, with root-owned symlinks resolved, followed by the place
+ * of the application's volume, whose files migrate too. The result is valid until the next call.
  */
 char *const *ckpt_data_real(char *const *dirs);
 /* Writes the resolved paths to the image directory, for ckpt_names_check(). */

@@ -21,6 +21,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/volume.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
 #define REMEDY                                                                                         \
@@ -60,7 +61,7 @@ static json_t *read_mounts(pid_t pid)
 static bool is_ours(const char *at, const char *key, const char *names)
 {
 	return strcmp(at, "/proc") == 0 || strcmp(at, "/dev/pts") == 0 || strcmp(at, CKPT_SHM) == 0 ||
-	       (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
+	       strcmp(at, VOLUME_MOUNT) == 0 || (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
 }
 
 /* Returns the key of the tmpfs that holds the home node's socket proxies, or NULL. */

@@ -3,12 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/loop.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -22,13 +20,14 @@
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
+#include "ckpt/root/app_volume.h"
+#include "userland/lib/kernel/loop_device.h"
 
-#define COUNT(a)   (sizeof(a) / sizeof(*(a)))
-#define LOOP_TRIES 16 /* another process may take the free device first */
-#define INERT	   (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
-#define DEV	   ROOT_PARTS "/dev"
-#define CGROUP	   ROOT_PARTS "/cgroup"
-#define PROC	   ROOT_PARTS "/proc"
+#define COUNT(a) (sizeof(a) / sizeof(*(a)))
+#define INERT	 (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
+#define DEV	 ROOT_PARTS "/dev"
+#define CGROUP	 ROOT_PARTS "/cgroup"
+#define PROC	 ROOT_PARTS "/proc"
 
 /*
  * Every feature is named, because the layer must mean the same on all nodes. The layer does not outlive its
@@ -63,23 +62,11 @@ static int mount_erofs(const char *source)
 
 static int mount_through_loop(const char *file)
 {
-	_close_ int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-	_close_ int image = control < 0 ? -1 : open(file, O_RDONLY | O_CLOEXEC);
-	const struct loop_config config = {.fd = (__u32)image,
-					   .info.lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR};
-	int err = -errno;
+	char device[LOOP_DEVICE_SIZE];
+	_close_ int image = open(file, O_RDONLY | O_CLOEXEC);
+	_close_ int loop = image < 0 ? -errno : loop_device_open(image, O_RDONLY, device);
 
-	for (int i = 0; image >= 0 && i < LOOP_TRIES; i++) {
-		_close_ int loop = -1;
-		char device[32];
-
-		snprintf(device, sizeof(device), "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
-		loop = open(device, O_RDONLY | O_CLOEXEC);
-		if (loop >= 0 && ioctl(loop, LOOP_CONFIGURE, &config) == 0)
-			return mount_erofs(device);
-		err = -errno;
-	}
-	return err;
+	return loop < 0 ? loop : mount_erofs(device);
 }
 
 /* Since Linux 6.12, EROFS needs no loop device for a file on a disk file system. */
@@ -408,7 +395,7 @@ static int assemble(char error[CKPT_ERROR_MAX])
 int root_mount(char error[CKPT_ERROR_MAX])
 {
 	mode_t mask = umask(0);
-	int err = image_root.file ? assemble(error) : 0;
+	int err = app_volume_mount(error) ?: image_root.file ? assemble(error) : 0;
 
 	umask(mask);
 	return err;

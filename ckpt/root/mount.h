@@ -26,7 +26,7 @@
 
 /* Mounts the parts that do not depend on migrated directories. A restore does this before the freeze. */
 int root_prepare(char error[CKPT_ERROR_MAX]);
-/* Assembles the root once the writable layer and the volumes are in place. */
+/* Mounts the application's volume, and assembles the root once the data directories are in place. */
 int root_mount(char error[CKPT_ERROR_MAX]);
 /*
  * Completes the root of a program that is PID 1 of a nested PID namespace. `program` is its PID in the outer

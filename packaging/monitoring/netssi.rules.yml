@@ -39,6 +39,19 @@ groups:
         annotations:
           summary: "{{ $labels.app }} fails its health check"
           description: "Check `netctl logs {{ $labels.app }}`."
+      - alert: NetssiVolumeDegraded
+        expr: min by (volume) (netssi_volume_copies_current) < max by (volume) (netssi_volume_copies_wanted)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Volume {{ $labels.volume }} has a missing or stale copy"
+          description: "Run `netctl volumes` for the cause and the progress."
+      - alert: NetssiVolumeFull
+        expr: max by (volume) (netssi_volume_used_percent) >= 90
+        labels: {severity: ticket}
+        annotations:
+          summary: "Volume {{ $labels.volume }} is {{ $value }} % full"
+          description: "Enlarge it with `netctl volume grow {{ $labels.volume }} --size SIZE`."
       - alert: NetssiServiceDown
         expr: max by (service) (netssi_service_instances_running) < max by (service) (netssi_service_instances_wanted)
         for: 2m

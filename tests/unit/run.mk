@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/app/opts.c userland/run/base/env_file.c \
 	userland/run/app/health_spec.c userland/run/app/settings.c userland/run/image/options.c \
-	userland/run/image/podman_options.c,-ljansson)
+	userland/run/image/podman_options.c userland/run/app/volume_option.c,-ljansson)
 $(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
 $(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
 	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \

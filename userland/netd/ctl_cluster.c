@@ -25,6 +25,7 @@
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
 #include "userland/netd/streams/held.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
@@ -284,6 +285,8 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
 		return;
 	}
+	if (!force && volumes_refuse_leave(n, r, node))
+		return;
 	if (!node || node != member_self(n->member) || force) {
 		begin_leave(n, r, node, name, force);
 	} else if (!refuse_leave_with_apps(n, r)) {

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <time.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "paths.h"
@@ -42,6 +44,7 @@
 #include "userland/netd/host/gateway_nft.h"
 #include "userland/netd/host/vip_rules.h"
 #include "userland/netd/peers/transport_bearer.h"
+#include "userland/lib/proto/volume.h"
 
 #define MODULE_POLL_MS	 50
 #define MODULE_NOTICE_MS 2000
@@ -295,6 +298,20 @@ static void remove_loopback(void)
 	report(0, "the state that a killed ssi-streams left on lo");
 }
 
+static void remove_volumes(void)
+{
+	char *argv[] = {"ssi-volume", "--cleanup", NULL};
+	int status = 0, err;
+	pid_t pid;
+
+	if (access(VOLUME_RUN_DIR, F_OK) < 0)
+		return;
+	err = posix_spawnp(&pid, *argv, NULL, NULL, argv, environ);
+	if (!err)
+		waitpid(pid, &status, 0);
+	report(status ? -EBUSY : -err, "the DRBD devices of volumes");
+}
+
 int leftovers_run(void)
 {
 	if (netd_is_running()) {
@@ -309,6 +326,7 @@ int leftovers_run(void)
 	remove_bearer();
 	remove_loopback();
 	remove_cgroups();
+	remove_volumes();
 	remove_modules();
 	umount2(NETD_RUN_DIR "/images", MNT_DETACH);
 	remove_files(NETD_RUN_DIR "/images", false);

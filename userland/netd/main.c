@@ -46,6 +46,7 @@
 #include "userland/netd/services/services.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"
 #define KEY_PATH    NETD_ETC_DIR "/key"
@@ -268,12 +269,18 @@ static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
+static bool await_volume(struct netd *n, const char *app, volumes_ready_fn *done, void *arg)
+{
+	return volumes_await(n, app, VOLUME_TO_START, done, arg);
+}
+
 static const struct apps_events apps_events = {
 	.hello = on_supervisor_hello,
 	.event = on_supervisor_event,
 	.gone = on_supervisor_gone,
 	.unheard = moves_supervisor_unheard,
 	.reconcile = moves_reconcile,
+	.await_volume = await_volume,
 };
 
 /* ---- startup and shutdown ---- */
@@ -302,6 +309,7 @@ static void on_stopped(void *arg)
 	trace_stop(n);
 	services_stop(n);
 	moves_stop(n);
+	volumes_stop();
 	fence_stop();
 	apps_stop(n);
 	claims_stop(n);
@@ -448,6 +456,7 @@ static int start_parts(struct netd *n)
 		{"data path", start_datapath},
 		{"claims", start_claims},
 		{"applications", start_apps},
+		{"volumes", volumes_start},
 		{"streams", streams_start},
 		{"moves", moves_start},
 		{"placement", place_start},

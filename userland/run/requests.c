@@ -26,6 +26,7 @@
 #include "userland/run/remote.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/enter.h"
+#include "ckpt/root/app_volume.h"
 
 #define HELLO_LIST_MAX (100 << 10)
 #define LOGS_LINES     1000
@@ -183,6 +184,20 @@ static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, json_pack("{si}", "weight", run.opts.weight));
 }
 
+/* Deleting the node's own directory detaches the mount. The program must not then store its data on the node. */
+static void op_volume(struct supervisor_request rq, json_t *args, int fd)
+{
+	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_usage(run.space.init)
+								     : -ESRCH;
+
+	if (used == -ENXIO && !app_signals_held()) {
+		run_say("error: terminating %s, because the mount point %s of its volume was removed",
+			run.opts.name, app_volume.place);
+		app_terminate();
+	}
+	supervisor_ok(rq, json_pack("{si}", "used_percent", used < 0 ? 0 : used));
+}
+
 static void op_rules(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_t *rules = json_object_get(args, "rules");
@@ -306,6 +321,7 @@ static const struct {
 	{"prepare", op_prepare},
 	{"go", op_go},
 	{"say", op_say},
+	{"volume", op_volume},
 	{"weight", op_weight},
 	{"rules", op_rules},
 	{"admit", submit_admit},

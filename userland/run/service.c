@@ -16,6 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
+#include "userland/run/app/volume_option.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
 #define DEFAULT_PATH	"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -188,6 +189,7 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 	}
 	for (int d = 0; d < o->n_data; d++)
 		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
+	json_object_set_new(result, "volume", json_string(volume_option_name(o)));
 	json_object_set(result, "rules", o->rules);
 	json_object_set_new(result, "share", json_boolean(o->share));
 	if (json_dumpf(result, stdout, JSON_COMPACT) == 0)

@@ -76,6 +76,7 @@ int apply_model_load(struct netctl *c, struct apply_model *m)
 
 void apply_model_free(struct apply_model *m)
 {
+	json_decref(m->new_volumes);
 	json_decref(m->vips);
 	json_decref(m->ports);
 }
@@ -196,14 +197,32 @@ static int check_port_add(struct netctl *c, struct apply_model *m, json_t *args)
 	return r;
 }
 
+static int check_volume_create(struct netctl *c, struct apply_model *m, json_t *args)
+{
+	m->new_volumes = m->new_volumes ?: json_object();
+	json_object_set_new(m->new_volumes, field_text(args, "volume"), json_true());
+	json_object_set_new(args, "dry_run", json_true());
+	return netctl_request_optional(c, "volume-create", json_incref(args));
+}
+
+static int check_service_add(struct netctl *c, struct apply_model *m, json_t *args)
+{
+	json_object_set(args, "volume_follows",
+			json_object_get(m->new_volumes,
+					field_text(json_object_get(args, "definition"), "volume")));
+	return netctl_request_optional(c, "service-add-check", json_incref(args));
+}
+
 static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
 {
 	if (c->command == &cmd_vip_add)
 		return check_vip_add(c, m, args);
 	if (c->command == &cmd_vip_del)
 		return check_vip_del(m, args);
+	if (c->command == &cmd_volume_create)
+		return check_volume_create(c, m, args);
 	if (c->command == &cmd_service_add)
-		return netctl_request_optional(c, "service-add-check", json_incref(args));
+		return check_service_add(c, m, args);
 	if (c->command == &cmd_service_del)
 		return EXIT_OK;
 	if (c->command == &cmd_port_add)

@@ -10,6 +10,7 @@
 #include "userland/tools/netctl.h"
 
 struct apply_model {
+	json_t *new_volumes; /* {name: true}, or NULL */
 	/* By address: true for a VIP of the cluster, or the arguments of the line that adds it. */
 	json_t *vips;
 	/* By address, then "PORT/PROTO", then node: {"app", "shared"}. The app of a pin is "". */

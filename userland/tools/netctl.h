@@ -30,6 +30,7 @@ enum value_kind {
 	VALUE_SETTING,
 	VALUE_APP,
 	VALUE_SERVICE,
+	VALUE_VOLUME,
 	VALUE_DATA_APP, /* an application that has data directories, and need not be running */
 	VALUE_VIP,	/* an existing VIP */
 	VALUE_ADDR,	/* IP address */
@@ -91,6 +92,8 @@ struct netctl_command {
 	H("Migrate and checkpoint applications") \
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \
+	H("Manage volumes") \
+	C(volumes) C(volume_create) C(volume_grow) C(volume_move) C(volume_revert) C(volume_del) \
 	H("Manage data directories") \
 	C(data) C(data_revert) C(data_prune) C(data_accept) C(data_forget) \
 	H("Run commands and copy files on nodes") \

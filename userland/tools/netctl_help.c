@@ -292,6 +292,9 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	case VALUE_SERVICE:
 		offer_names("services", "service", word);
 		break;
+	case VALUE_VOLUME:
+		offer_names("volumes", "volume", word);
+		break;
 	case VALUE_DATA_APP:
 		offer_names("data", "app", word);
 		break;

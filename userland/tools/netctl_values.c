@@ -375,6 +375,10 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_APP:
 	case VALUE_DATA_APP:
 		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
+	case VALUE_VOLUME:
+		return is_app(text) && !strchr(text, '@')
+			       ? NULL
+			       : "volume names consist of letters, digits, '.', '_' and '-'";
 	case VALUE_SERVICE:
 		return is_app(text) && !strchr(text, '@') ? NULL
 							  : "service names consist of letters, digits, '.', "

@@ -198,6 +198,7 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *old)
 	if (r == EXIT_OK) {
 		json_object_del(definition, "env_files");
 		json_object_set(definition, "data", json_object_get(description, "data"));
+		json_object_set(definition, "volume", json_object_get(description, "volume"));
 		json_object_set(args, "rules", json_object_get(description, "rules"));
 		json_object_set(args, "share", json_object_get(description, "share"));
 	}

@@ -173,7 +173,7 @@ static void print_notes(struct netctl *c, json_t *definition, const char *unit, 
 
 	json_array_foreach(json_object_get(json_object_get(local, "description"), "notes"), i, item)
 		fprintf(stderr, "note: %s: %s\n", unit, json_string_value(item));
-	if (!json_array_size(json_object_get(definition, "data")))
+	if (!json_array_size(json_object_get(definition, "data")) && !field_string(definition, "volume"))
 		fprintf(stderr,
 			"note: %s: it has no state directory; if the program stores data, add --data DIR\n",
 			unit);

@@ -398,7 +398,7 @@ on n1 sh -c 'mkdir /srv/lite; printf "SQLite format 3\0more" >/srv/lite/db'
 on n1 ssi-run --detach --name lite --data /srv/lite sh -c 'exec 3<>/srv/lite/db; until [ -e /srv/lite/close ]; do sleep 0.1; done; exec 3>&- sleep 1000'
 sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*close the database'
+assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*on a volume.*close the database'
 on n1 touch /srv/lite/close
 wait_for "the database is closed" 5 on n1 netctl migrate lite n2
 on n1 netctl signal lite KILL

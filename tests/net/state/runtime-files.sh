@@ -362,6 +362,6 @@ files[0].write(b"SQLite format 3\0" + bytes(4080))
 files[0].flush()
 time.sleep(1000)'
 wait_for "its database" 5 on n1 test -s /srv/small/db
-refused small '/srv/small/db.*n2: .*is missing on the target node.*stop the program, copy /srv/small to the target node'
+refused small '/srv/small/db.*n2: .*is missing on the target node.*stop the program, copy /srv/small to a volume'
 ! grep -e --data "$TMP/out" || fail "the error suggests --data, which does not help"
 over n1 small

@@ -52,6 +52,10 @@ int root_mount_proc(pid_t, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
+int app_volume_flush(bool, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
 int root_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;

@@ -85,8 +85,8 @@ TEST(Netctl, ManualPageMatchesCommandTable)
 {
 	std::map<std::string, bool> pages = commands_of("netctl.8");
 
-	for (auto &p : commands_of("netctl-service.8"))
-		pages.insert(p);
+	pages.merge(commands_of("netctl-service.8"));
+	pages.merge(commands_of("netctl-volume.8"));
 	for (const struct netctl_command *const *p = netctl_commands; *p; p++) {
 		char *synopsis = netctl_synopsis(*p);
 

@@ -14,6 +14,7 @@ struct genl {
 	uint16_t family;
 	uint8_t version;
 	uint32_t spoken; /* family version reported by the kernel */
+	uint32_t group;	 /* ID of the first multicast group */
 	_Alignas(struct nlmsghdr) char out[GENL_MESSAGE_MAX];
 };
 
@@ -60,6 +61,20 @@ const char *genl_why(const struct genl *g)
 	return g->nl->why;
 }
 
+int genl_join(struct genl *g)
+{
+	return mnl_socket_setsockopt(g->nl->sock, NETLINK_ADD_MEMBERSHIP, &g->group, sizeof(g->group)) < 0
+		       ? -errno
+		       : 0;
+}
+
+static int group_attr(const struct nlattr *attr, void *data)
+{
+	if (mnl_attr_get_type(attr) == CTRL_ATTR_MCAST_GRP_ID)
+		((struct genl *)data)->group = mnl_attr_get_u32(attr);
+	return MNL_CB_OK;
+}
+
 static int family_attr(const struct nlattr *attr, void *data)
 {
 	struct genl *g = data;
@@ -68,6 +83,8 @@ static int family_attr(const struct nlattr *attr, void *data)
 	case CTRL_ATTR_FAMILY_ID:
 		g->family = mnl_attr_get_u16(attr);
 		break;
+	case CTRL_ATTR_MCAST_GROUPS:
+		return mnl_attr_parse_nested(mnl_attr_get_payload(attr), group_attr, g);
 	case CTRL_ATTR_VERSION:
 		g->spoken = mnl_attr_get_u32(attr);
 		break;

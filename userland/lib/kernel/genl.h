@@ -37,5 +37,7 @@ const char *genl_why(const struct genl *g);
 int genl_fd(const struct genl *g);
 int genl_send(struct genl *g, struct nlmsghdr *nlh);
 int genl_read(struct genl *g, mnl_cb_t cb, void *arg);
+/* Subscribes to the family's first multicast group. Returns 0 or -errno. */
+int genl_join(struct genl *g);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Creates and removes IPsec tunnels; see ipsec.h. The SAs and policies of a tunnel are identified by the
- * if_id of its xfrm interface.
+ * Creates and removes IPsec SAs and policies; see ipsec.h. Those of one tunnel or port are identified by their
+ * reqid, which for a tunnel is also the if_id of its xfrm interface.
  */
 #include "ipsec.h"
 
@@ -22,9 +22,16 @@
 #define NAME	     "ssi-esp"
 #define NUMBERS	     4096
 #define ID	     0x73730000U  /* if_id base, ORed with the tunnel number */
+#define PORT_ID	     0x73760000U  /* reqid base, ORed with the port */
 #define WINDOW	     1024	  /* replay window, in packets */
 #define PACKETS	     (1ULL << 32) /* hard packet limit per key; the SA then expires */
+#define PORT_PACKETS (1ULL << 38) /* higher, because an expiry stalls a connection until its timeout */
 #define MSG_BUF_SIZE 1024
+
+static bool is_tunnel(uint32_t id)
+{
+	return (id & ~0xffffU) == ID;
+}
 
 static void close_nl(struct nl **nl)
 {
@@ -117,8 +124,8 @@ static void put_key(struct nlmsghdr *nlh, const struct ipsec_key *k)
 }
 
 /* `from` and `to` are the node addresses. */
-static int add_state(const struct ipsec_tunnel *t, int number, const struct ipsec_key *k, const uint8_t *from,
-		     const uint8_t *to)
+static int add_state(const struct ipsec_tunnel *t, uint32_t id, const struct ipsec_key *k,
+		     const uint8_t *from, const uint8_t *to)
 {
 	struct {
 		struct xfrm_replay_state_esn head;
@@ -133,43 +140,60 @@ static int add_state(const struct ipsec_tunnel *t, int number, const struct ipse
 	nlh->nlmsg_flags = NLM_F_CREATE | NLM_F_EXCL;
 	*sa = (struct xfrm_usersa_info){.id = {address(to), htonl(k->spi), IPPROTO_ESP},
 					.saddr = address(from),
-					.lft = lifetime(PACKETS),
-					.reqid = ID | (uint32_t)number,
+					.lft = lifetime(is_tunnel(id) ? PACKETS : PORT_PACKETS),
+					.reqid = id,
 					.family = (uint16_t)t->family,
-					.mode = XFRM_MODE_TUNNEL,
-					.flags = XFRM_STATE_ESN | XFRM_STATE_AF_UNSPEC |
-						 XFRM_STATE_NOPMTUDISC};
+					.mode = XFRM_MODE_TRANSPORT,
+					.flags = XFRM_STATE_ESN};
 	put_key(nlh, k);
 	mnl_attr_put(nlh, XFRMA_REPLAY_ESN_VAL, sizeof(replay), &replay);
-	mnl_attr_put_u32(nlh, XFRMA_IF_ID, ID | (uint32_t)number);
+	if (is_tunnel(id)) {
+		sa->mode = XFRM_MODE_TUNNEL;
+		sa->flags |= XFRM_STATE_AF_UNSPEC | XFRM_STATE_NOPMTUDISC;
+		mnl_attr_put_u32(nlh, XFRMA_IF_ID, id);
+	}
 	err = send_request(NETLINK_XFRM, nlh);
 	explicit_bzero(buf, sizeof(buf));
 	return err;
 }
 
-/* Adds a policy that encrypts all packets of `family` sent to the interface. */
-static int add_policy(const struct ipsec_tunnel *t, int number, uint16_t family)
+static int add_states(const struct ipsec_tunnel *t, uint32_t id)
 {
-	const struct xfrm_user_tmpl by = {.id = {.daddr = address(t->other), .proto = IPPROTO_ESP},
-					  .family = (uint16_t)t->family,
-					  .saddr = address(t->own),
-					  .reqid = ID | (uint32_t)number,
-					  .mode = XFRM_MODE_TUNNEL,
-					  .aalgos = ~0U,
-					  .ealgos = ~0U,
-					  .calgos = ~0U};
+	return add_state(t, id, &t->in, t->other, t->own) ?: add_state(t, id, &t->out, t->own, t->other);
+}
+
+/* Adds or replaces a policy that requires ESP for the selected packets. */
+static int add_policy(const struct ipsec_tunnel *t, uint32_t id, uint8_t dir, struct xfrm_selector packets)
+{
+	struct xfrm_user_tmpl by = {.id.proto = IPPROTO_ESP,
+				    .family = (uint16_t)t->family,
+				    .reqid = id,
+				    .mode = XFRM_MODE_TRANSPORT,
+				    .aalgos = ~0U,
+				    .ealgos = ~0U,
+				    .calgos = ~0U};
 	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_info *policy = mnl_nlmsg_put_extra_header(nlh, sizeof(*policy));
 
-	nlh->nlmsg_type = XFRM_MSG_NEWPOLICY;
-	nlh->nlmsg_flags = NLM_F_CREATE | NLM_F_EXCL;
-	policy->sel.family = family;
+	nlh->nlmsg_type = XFRM_MSG_UPDPOLICY;
+	policy->sel = packets;
 	policy->lft = lifetime(XFRM_INF);
-	policy->dir = XFRM_POLICY_OUT;
+	policy->dir = dir;
+	if (is_tunnel(id)) {
+		by.mode = XFRM_MODE_TUNNEL;
+		by.id.daddr = address(t->other);
+		by.saddr = address(t->own);
+		mnl_attr_put_u32(nlh, XFRMA_IF_ID, id);
+	}
 	mnl_attr_put(nlh, XFRMA_TMPL, sizeof(by), &by);
-	mnl_attr_put_u32(nlh, XFRMA_IF_ID, ID | (uint32_t)number);
 	return send_request(NETLINK_XFRM, nlh);
+}
+
+static int protect_tunnel(const struct ipsec_tunnel *t, uint32_t id)
+{
+	return add_states(t, id) ?: add_policy(t, id, XFRM_POLICY_OUT, (struct xfrm_selector){.family = AF_INET})
+		?: add_policy(t, id, XFRM_POLICY_OUT, (struct xfrm_selector){.family = AF_INET6});
 }
 
 int ipsec_open(const struct ipsec_tunnel *t)
@@ -180,8 +204,7 @@ int ipsec_open(const struct ipsec_tunnel *t)
 		number++;
 	if (err < 0)
 		return err;
-	err = add_state(t, number, &t->in, t->other, t->own) ?: add_state(t, number, &t->out, t->own, t->other)
-	      ?: add_policy(t, number, AF_INET) ?: add_policy(t, number, AF_INET6);
+	err = protect_tunnel(t, ID | (uint32_t)number);
 	if (err < 0)
 		ipsec_close(number);
 	return err ?: number;
@@ -189,18 +212,21 @@ int ipsec_open(const struct ipsec_tunnel *t)
 
 /* ---- Teardown ---- */
 
-/* Dump callback context: entries with if_id `id` are deleted through `by`, a second netlink socket. */
+/* Dump callback context: entries with the reqid `id` are deleted through `by`, a second netlink socket. */
 struct removal {
 	struct nl *by;
 	uint32_t id;
 };
 
-static bool has_id(const struct nlmsghdr *nlh, unsigned int skip, uint32_t id)
+static bool policy_has_id(const struct nlmsghdr *nlh, uint32_t id)
 {
 	const struct nlattr *a;
 
-	mnl_attr_for_each(a, nlh, skip) if (mnl_attr_get_type(a) == XFRMA_IF_ID &&
-					    mnl_attr_get_u32(a) == id) return true;
+	mnl_attr_for_each(a, nlh, sizeof(struct xfrm_userpolicy_info))
+	{
+		if (mnl_attr_get_type(a) == XFRMA_TMPL)
+			return ((const struct xfrm_user_tmpl *)mnl_attr_get_payload(a))->reqid == id;
+	}
 	return false;
 }
 
@@ -212,7 +238,7 @@ static int remove_state(const struct nlmsghdr *listed, void *removal)
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_usersa_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
-	if (!has_id(listed, sizeof(*sa), r->id))
+	if (sa->reqid != r->id)
 		return MNL_CB_OK;
 	nlh->nlmsg_type = XFRM_MSG_DELSA;
 	*id = (struct xfrm_usersa_id){sa->id.daddr, sa->id.spi, sa->family, sa->id.proto};
@@ -228,11 +254,12 @@ static int remove_policy(const struct nlmsghdr *listed, void *removal)
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
-	if (!has_id(listed, sizeof(*policy), r->id))
+	if (!policy_has_id(listed, r->id))
 		return MNL_CB_OK;
 	nlh->nlmsg_type = XFRM_MSG_DELPOLICY;
 	*id = (struct xfrm_userpolicy_id){policy->sel, policy->index, policy->dir};
-	mnl_attr_put_u32(nlh, XFRMA_IF_ID, r->id);
+	if (is_tunnel(r->id))
+		mnl_attr_put_u32(nlh, XFRMA_IF_ID, r->id);
 	nl_talk(r->by, nlh, NULL, NULL);
 	return MNL_CB_OK;
 }
@@ -272,4 +299,54 @@ int ipsec_close_all(void)
 		}
 	if_freenameindex(all);
 	return n;
+}
+
+/* ---- Transport mode for one TCP port ---- */
+
+static int protect_port(const struct ipsec_tunnel *t, uint16_t port, uint8_t dir)
+{
+	const uint8_t bits = t->family == AF_INET ? 32 : 128;
+	struct xfrm_selector to = {.daddr = address(dir == XFRM_POLICY_IN ? t->own : t->other),
+				   .saddr = address(dir == XFRM_POLICY_IN ? t->other : t->own),
+				   .family = (uint16_t)t->family,
+				   .prefixlen_d = bits,
+				   .prefixlen_s = bits,
+				   .proto = IPPROTO_TCP};
+	struct xfrm_selector from = to;
+
+	to.dport = from.sport = htons(port);
+	to.dport_mask = from.sport_mask = 0xffff;
+	if (dir == XFRM_POLICY_IN) {
+		memset(&to.saddr, 0, sizeof(to.saddr));
+		to.prefixlen_s = 0;
+	}
+	return add_policy(t, PORT_ID | port, dir, to) ?: add_policy(t, PORT_ID | port, dir, from);
+}
+
+int ipsec_port_open(const struct ipsec_tunnel *t, uint16_t port)
+{
+	remove_listed(XFRM_MSG_GETSA, remove_state, PORT_ID | port);
+	return add_states(t, PORT_ID | port) ?: protect_port(t, port, XFRM_POLICY_IN) ?: protect_port(t, port, XFRM_POLICY_OUT);
+}
+
+static int remove_inbound_policy(const struct nlmsghdr *listed, void *removal)
+{
+	const struct xfrm_userpolicy_info *policy = mnl_nlmsg_get_payload(listed);
+
+	return policy->dir == XFRM_POLICY_IN ? remove_policy(listed, removal) : MNL_CB_OK;
+}
+
+void ipsec_port_close(uint16_t port, bool completely)
+{
+	remove_listed(XFRM_MSG_GETSA, remove_state, PORT_ID | port);
+	remove_listed(XFRM_MSG_GETPOLICY, completely ? remove_policy : remove_inbound_policy, PORT_ID | port);
+}
+
+void ipsec_port_prepare(uint16_t port)
+{
+	const struct ipsec_tunnel loopbacks[] = {{AF_INET, {127, 0, 0, 1}}, {AF_INET6, {[15] = 1}}};
+
+	for (const struct ipsec_tunnel *t = loopbacks; t < loopbacks + 2; t++)
+		add_state(t, PORT_ID | port, &(struct ipsec_key){.spi = PORT_ID | port}, t->own, t->own);
+	remove_listed(XFRM_MSG_GETSA, remove_state, PORT_ID | port);
 }

@@ -8,6 +8,7 @@
 #define SSI_IPSEC_H
 
 #include <net/if.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #define IPSEC_KEY   20	/* AES-128-GCM key plus salt, in bytes */
@@ -36,5 +37,15 @@ void ipsec_close(int number);
 int ipsec_close_all(void);
 /* Formats the name of the tunnel's interface. */
 void ipsec_name(int number, char name[IF_NAMESIZE]);
+
+/*
+ * Encrypts the TCP connections between the two addresses that have `port` at either end, in transport mode, and drops
+ * all plaintext for the own port. Replaces the port's previous keys. Returns 0 or -errno.
+ */
+int ipsec_port_open(const struct ipsec_tunnel *t, uint16_t port);
+/* A closed socket may still retransmit data, so the outbound policies stay unless `completely` is set. */
+void ipsec_port_close(uint16_t port, bool completely);
+/* Makes the kernel load ESP and its cipher, so that ipsec_port_open() does not block. */
+void ipsec_port_prepare(uint16_t port);
 
 #endif

@@ -99,6 +99,9 @@
  * say  text
  *     Shows one line to the user: on stderr of a foreground supervisor, otherwise in the log.
  *
+ * volume
+ *     Checks that the volume is still mounted. Reply: {"used_percent"}, which is 0 if unknown.
+ *
  * weight  weight
  *     Sets the weight with which the backend is restarted. Reply: {"weight"}.
  *

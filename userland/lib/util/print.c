@@ -107,10 +107,10 @@ enum print_style print_state_style(const char *word)
 {
 	if (one_of(word, "up ok yes running owned pinned leader healthy flipped active"))
 		return PRINT_GREEN;
-	if (one_of(word, "dead fail error down fenced aborted no lost unreachable drop"))
+	if (one_of(word, "dead fail error down fenced aborted no lost unreachable drop unavailable"))
 		return PRINT_RED;
 	if (one_of(word, "hold degraded joining starting moving prepared image-complete warn local left idle "
-			 "away unheard failing"))
+			 "away unheard failing syncing"))
 		return PRINT_YELLOW;
 	return PRINT_PLAIN;
 }

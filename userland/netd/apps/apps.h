@@ -32,6 +32,9 @@ struct apps_events {
 	 * claim them.
 	 */
 	void (*reconcile)(struct netd *n);
+	/* Returns true if the start has to wait for `done`, which gets NULL or a borrowed answer_error(). */
+	bool (*await_volume)(struct netd *n, const char *app, void (*done)(void *arg, json_t *error),
+			     void *arg);
 };
 
 int apps_start(struct netd *n, const struct apps_events *events);

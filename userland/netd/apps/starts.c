@@ -28,7 +28,8 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
 
-#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
+#define PREPARE_MS 70000  /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
+#define MOUNT_MS   600000 /* a volume's journal may have to be replayed */
 
 /* How long a standby leaves the name to the others if it would break --apart, or if its node has lost a link. */
 #define YIELD_MS 2000
@@ -184,6 +185,11 @@ static struct supervisor *start_supervisor(const struct start *s)
 	return supervisors_find(s->netd->apps->supervisors, s->socket);
 }
 
+static bool has_volume(const struct start *s)
+{
+	return json_object_get(json_object_get(supervisor_hello(start_supervisor(s)), "settings"), "volume");
+}
+
 static void start_launch(void *arg, const char *data_node, json_t *error)
 {
 	struct start *s = arg;
@@ -209,7 +215,17 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 					"home_up", home_up(s), "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
 					s->value.share && claims_group_at_limit(s->netd->claims)),
-			      SUPERVISOR_MS, on_start_reply);
+			      has_volume(s) ? MOUNT_MS : SUPERVISOR_MS, on_start_reply);
+}
+
+static void start_has_volume(void *arg, json_t *error)
+{
+	struct start *s = arg;
+
+	if (error)
+		start_launch(s, NULL, error);
+	else
+		data_claim(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch, s);
 }
 
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
@@ -222,7 +238,8 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	s->takes_data_node = field_true(ok, "takes_data_node");
-	data_claim(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch, s);
+	if (!s->netd->apps->events->await_volume(s->netd, s->name, start_has_volume, s))
+		start_has_volume(s, NULL);
 }
 
 static void start_prepare(struct start *s)

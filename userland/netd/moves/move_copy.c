@@ -24,6 +24,7 @@
 #include "userland/netd/host/hold/hold.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define RETURN_STEP_MS 100
 
@@ -286,6 +287,17 @@ static void on_data_arrived(void *arg, int status)
 	move_target_unref(t);
 }
 
+static void on_volume_owned(void *arg, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (error)
+		move_copy_fail(t, "%s", answer_why(0, error));
+	else
+		move_copy_run(t);
+	move_target_unref(t);
+}
+
 void move_copy_run(struct move_target *t)
 {
 	struct netd *n = t->netd;
@@ -298,6 +310,10 @@ void move_copy_run(struct move_target *t)
 	if (data_is_expected(n, t->app)) {
 		t->pending++;
 		data_arrive(n, t->app, false, on_data_arrived, t);
+		return;
+	}
+	if (volumes_await(n, t->app, VOLUME_TO_RESUME, on_volume_owned, t)) { /* for the same reason */
+		t->pending++;
 		return;
 	}
 	/* A restarted netd has rolled the directories back before the supervisor reconnected. */

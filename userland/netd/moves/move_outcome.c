@@ -20,6 +20,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define ABORT_RETRY_MS 200
 #define ASK_STEP_MS    100
@@ -332,7 +333,8 @@ static void source_abort(struct move_source *s)
 	if (!err && s->copy == COPY_RETURNED)
 		err = move_take_back(b, n, s->app, s->dst, supervisor_status(move_source_supervisor(s))->pid);
 	if (!err && s->copy == COPY_RETURNED)
-		err = data_return_to_source(b, n, s->app, supervisor_hello(move_source_supervisor(s)));
+		err = data_return_to_source(b, n, s->app, supervisor_hello(move_source_supervisor(s)))
+			      ?: volumes_take_back(b, n, s->app);
 	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);

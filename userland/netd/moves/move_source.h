@@ -182,4 +182,7 @@ bool move_retry_cancel(const char *app);
 /* move_cancel.c: reply to a pending cancel request once the migration has finished. */
 void move_cancel_answer(struct move_source *s);
 
+/* move_volume.c */
+extern const struct step source_volume_check, source_volume;
+
 #endif

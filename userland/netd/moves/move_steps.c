@@ -25,10 +25,12 @@ static const struct step *const steps[] = {
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
 	&source_check_here, /* the supervisor inspects the processes */
 	&source_localhost_open,
-	&source_program,     /* list executables and libraries (move_program.h) */
-	&source_check_there, /* the target checks the requirements (move_prepare.c) */
+	&source_volume_check, /* the target has a copy of the volume, or room for one (move_volume.c) */
+	&source_program,      /* list executables and libraries (move_program.h) */
+	&source_check_there,  /* the target checks the requirements (move_prepare.c) */
 	/* From here on a record exists, and rolling back requires an abort. */
 	&source_record,	   /* write the record with step PREPARED */
+	&source_volume,	   /* wait until that copy is current */
 	&source_bulk,	   /* select the network for the streams (move_bulk.h) */
 	&source_files_way, /* open a stream for program files that the target lacks */
 	&source_files,	   /* send those files */

@@ -20,6 +20,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/volumes/volumes.h"
 
 /* The sequence is: pre-copy iterations, final images, restore, switchover. */
 static supervisor_done_fn target_round_received, target_received, target_restored;
@@ -321,7 +322,7 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 /* ---- restoring the copy ---- */
 
-static void target_restore(struct move_target *t)
+static void target_ask_restore(struct move_target *t)
 {
 	json_t *request = move_image_request("restore", t->app);
 
@@ -330,6 +331,25 @@ static void target_restore(struct move_target *t)
 	move_copy_create_token(t);
 	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
 	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
+}
+
+static void on_volume_split(void *arg, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (error)
+		move_copy_fail(t, "%s", answer_why(0, error));
+	else if (t->state == TARGET_RESTORES)
+		target_ask_restore(t);
+	move_target_unref(t);
+}
+
+static void target_restore(struct move_target *t)
+{
+	if (volumes_await(t->netd, t->app, VOLUME_TO_RESTORE, on_volume_split, t))
+		t->pending++;
+	else
+		target_ask_restore(t);
 }
 
 static void target_restored(void *arg, int status, json_t *ok, json_t *error)
@@ -384,7 +404,7 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
 	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
-	       target_take_name(b, t) ?: data_switch_over(b, n, t->app, false);
+	       target_take_name(b, t) ?: data_switch_over(b, n, t->app, false) ?: volumes_switch_over(b, n, t->app);
 }
 
 /* The next step is triggered by applying the record update, not by this callback. */

@@ -23,6 +23,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/service_table.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define CHECK_MS     500
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
@@ -91,6 +92,7 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 static bool service_can_fail_over(struct netd *n, const struct app_value *v)
 {
 	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
+	const struct volume_value *volume = volume_of(volume_of_app(&n->sets, evacuation.app));
 	const struct kddm_object *obj;
 
 	if (!(v->flags & APP_SERVICE) || !service ||
@@ -101,6 +103,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_value *v)
 		const struct node_info *node = obj->value;
 
 		if (nodes_in_datapath(node) && can_serve(n, node->number) &&
+		    (!volume || volumes_can_start(n, volume, node->number)) &&
 		    !member_drained(n->member, node->number) &&
 		    constraints_check(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
 			    RULES_ALLOW)

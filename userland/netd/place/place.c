@@ -17,6 +17,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/volumes/volumes.h"
 
 /* ---- choosing a node ---- */
 
@@ -65,6 +66,25 @@ static const char *why_none(const struct choice *c, enum plan_outcome outcome)
 	return c->app->node ? "no other node can take the application" : "no node can take the application";
 }
 
+/* Any other node would first need a copy of the application's volume. */
+static bool choose_mirror(struct choice *c)
+{
+	const struct volume_value *v = volume_of(volume_of_app(&c->netd->sets, c->wanted.name));
+	struct plan *p = &c->survey.plan;
+	bool closed[NODES_MAX + 1], found;
+
+	if (!v || c->query.occasion == RULES_START || v->mirror.report.failed)
+		return false;
+	for (size_t i = 0; i < p->n_nodes; i++) {
+		closed[i] = p->nodes[i].closed;
+		p->nodes[i].closed |= p->nodes[i].number != v->mirror.node;
+	}
+	found = plan_choose(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
+	for (size_t i = 0; i < p->n_nodes; i++)
+		p->nodes[i].closed = closed[i];
+	return found;
+}
+
 static void on_choice_samples(void *arg, json_t *samples)
 {
 	struct choice *c = arg;
@@ -87,6 +107,10 @@ static void on_choice_samples(void *arg, json_t *samples)
 	}
 	if (c->query.adjust)
 		c->query.adjust(c->query.arg, p);
+	if (choose_mirror(c)) {
+		choice_end(c, PLAN_FOUND, "it has the mirror of the application's volume");
+		return;
+	}
 	outcome = plan_choose(p, c->app, c->query.occasion, &c->best.to);
 	if (outcome == PLAN_FOUND)
 		policy_ask(c->netd, &c->survey, c->query.occasion, c->app, on_policy, c);

@@ -24,6 +24,7 @@
 #include "userland/netd/place/policy.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/services/service_report.h"
+#include "userland/netd/volumes/volumes.h"
 
 /*
  * `severity` is "error", "warning" or "notice". A notice describes a planned or intended condition that
@@ -305,6 +306,7 @@ json_t *ctl_status_object(struct netd *n)
 		member_each(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
+		volumes_problems(n, problems);
 		service_problems(n, problems);
 		check_apps(n, problems);
 		constraints_problems(n, problems);

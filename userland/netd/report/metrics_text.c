@@ -23,6 +23,7 @@
 #include "userland/netd/place/balance.h"
 #include "userland/netd/place/load.h"
 #include "userland/netd/services/service_report.h"
+#include "userland/netd/volumes/volumes.h"
 
 static void family(FILE *f, const char *name, const char *type, const char *help)
 {
@@ -180,11 +181,45 @@ static void put_apps(FILE *f, struct netd *n)
 	}
 }
 
+struct row_family {
+	const char *name, *type, *field, *help;
+};
+
+/* Prints a sample of each family for each row, labelled with the row's field `key`. Steals `rows`. */
+static void put_rows(FILE *f, const struct row_family *families, size_t n, json_t *rows, const char *key)
+{
+	json_t *row;
+	size_t r;
+
+	for (size_t i = 0; i < n; i++) {
+		family(f, families[i].name, families[i].type, families[i].help);
+		json_array_foreach(rows, r, row)
+		{
+			fprintf(f, "netssi_%s{", families[i].name);
+			label(f, key, field_text(row, key), true);
+			fprintf(f, "} %lld\n", field_int(row, families[i].field));
+		}
+	}
+	json_decref(rows);
+}
+
+static void put_volumes(FILE *f, struct netd *n)
+{
+	static const struct row_family families[] = {
+		{"volume_copies_wanted", "gauge", "wanted", "Declared copies of each volume"},
+		{"volume_copies_current", "gauge", "current",
+		 "Copies of each volume that are current and on a node that is up"},
+		{"volume_size_bytes", "gauge", "bytes", "Size of each volume"},
+		{"volume_used_percent", "gauge", "used_percent",
+		 "Blocks or inodes in use, whichever is higher; 0 if unknown"},
+	};
+
+	put_rows(f, families, sizeof(families) / sizeof(*families), volumes_json(n), "volume");
+}
+
 static void put_services(FILE *f, struct netd *n)
 {
-	static const struct {
-		const char *name, *type, *field, *help;
-	} families[] = {
+	static const struct row_family families[] = {
 		{"service_instances_wanted", "gauge", "wanted",
 		 "Declared instances of each service; 0 if it is stopped"},
 		{"service_instances_running", "gauge", "running",
@@ -192,25 +227,15 @@ static void put_services(FILE *f, struct netd *n)
 		{"service_restarts_total", "counter", "restarts",
 		 "Failures of each service's instances since it was last stopped"},
 	};
-	json_t *rows = json_array(), *row;
+	json_t *rows = json_array();
 	const struct kddm_object *obj;
-	size_t r;
 
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (service_is_definition(obj))
 			json_array_append_new(rows, service_json(n, obj));
 	}
-	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
-		family(f, families[i].name, families[i].type, families[i].help);
-		json_array_foreach(rows, r, row)
-		{
-			fprintf(f, "netssi_%s{", families[i].name);
-			label(f, "service", field_text(row, "service"), true);
-			fprintf(f, "} %d\n", (int)field_int(row, families[i].field));
-		}
-	}
-	json_decref(rows);
+	put_rows(f, families, sizeof(families) / sizeof(*families), rows, "service");
 }
 
 /* ---- load, as in `netctl load` ---- */
@@ -396,6 +421,7 @@ char *metrics_text(struct netd *n, size_t *len)
 	put_objects(f, n);
 	put_apps(f, n);
 	put_services(f, n);
+	put_volumes(f, n);
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);

@@ -11,6 +11,8 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/place/place.h"
 #include "userland/netd/sets/data_table.h"
+#include "userland/netd/volumes/volumes.h"
+#include "userland/lib/util/json_fields.h"
 
 #define WHY_SIZE     sizeof(((struct instance_value *)NULL)->waits)
 #define UNKNOWN_NODE (NODES_MAX + 1)
@@ -40,21 +42,6 @@ uint32_t assign_recorded_node(struct netd *n, const char *name, json_t *definiti
 	return info ? info->number : UNKNOWN_NODE;
 }
 
-/* Returns the only node on which a service with data can start, or 0 for a service without data. */
-static uint32_t data_node_of(struct netd *n, const char *name, const struct kddm_object *service)
-{
-	const struct service_value *v = service->value;
-	json_t *definition;
-	uint32_t node;
-
-	if (!(v->flags & SERVICE_DATA))
-		return 0;
-	definition = service_definition(service);
-	node = assign_recorded_node(n, name, definition);
-	json_decref(definition);
-	return node ?: v->first_node;
-}
-
 /* Returns the end of a sentence that says why the node cannot start the service, or NULL. */
 static const char *node_refusal(struct netd *n, const struct service_value *service, uint32_t node)
 {
@@ -65,6 +52,41 @@ static const char *node_refusal(struct netd *n, const struct service_value *serv
 	if (app_rules_check(&service->rules, RULES_START, member_name(n->member, node), false) != RULES_ALLOW)
 		return "is excluded by --nodes";
 	return NULL;
+}
+
+static bool suits_volume(struct netd *n, const struct service_value *service, const struct volume_value *v,
+			 uint32_t node)
+{
+	return volumes_can_start(n, v, node) && !node_refusal(n, service, node) &&
+	       !links_cut_off(n->datapath, node);
+}
+
+/* The mirror's node takes the volume over if the service starts there. */
+static uint32_t volume_node(struct netd *n, const struct service_value *service, const char *volume)
+{
+	const struct volume_value *v = volume_of(volume_find(&n->sets, volume));
+
+	if (!v)
+		return 0; /* the start reports the missing volume */
+	return !suits_volume(n, service, v, v->owner.node) && suits_volume(n, service, v, v->mirror.node)
+		       ? v->mirror.node
+		       : v->owner.node;
+}
+
+/* Returns the only node on which a service with data can start, or 0 for a service without data. */
+static uint32_t data_node_of(struct netd *n, const char *name, const struct kddm_object *service)
+{
+	const struct service_value *v = service->value;
+	json_t *definition;
+	uint32_t node;
+
+	if (!(v->flags & (SERVICE_DATA | SERVICE_VOLUME)))
+		return 0;
+	definition = service_definition(service);
+	node = v->flags & SERVICE_VOLUME ? volume_node(n, v, field_text(definition, "volume"))
+					 : assign_recorded_node(n, name, definition);
+	json_decref(definition);
+	return node ?: v->first_node;
 }
 
 bool assign_usable(struct netd *n, const struct instance *i, const struct kddm_object *service, uint32_t node)

@@ -22,6 +22,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define WRITE_MS     15000
 #define NO_QUORUM_MS 10000 /* how long a command waits without a quorum */
@@ -323,7 +324,8 @@ static const char *read_add(json_t *args, struct service_value *v)
 
 	v->instances = (uint16_t)instances;
 	v->flags = (field_true(args, "share") ? SERVICE_SHARED : 0) |
-		   (json_array_size(json_object_get(definition, "data")) ? SERVICE_DATA : 0);
+		   (json_array_size(json_object_get(definition, "data")) ? SERVICE_DATA : 0) |
+		   (field_string(definition, "volume") ? SERVICE_VOLUME : 0);
 	if (!app_name_usable(field_text(args, "name")))
 		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
 	if (!json_is_object(definition))
@@ -372,6 +374,25 @@ static bool check_data_node(struct netd *n, struct ctl_request *r, json_t *args,
 	return true;
 }
 
+/* A command file may create the volume in an earlier line, which sets "volume_follows". */
+static bool check_volume(struct netd *n, struct ctl_request *r, json_t *args)
+{
+	const char *name = field_text(args, "name"),
+		   *volume = field_text(json_object_get(args, "definition"), "volume");
+	const struct volume_value *v = volume_of(volume_find(&n->sets, volume));
+	char rival[APP_NAME_MAX];
+
+	if (v ? v->phase == VOLUME_DELETING : !field_true(args, "volume_follows"))
+		ctl_fail(r, CTL_FAILED, "create it with `netctl volume create`", "%s: there is no volume %s",
+			 name, volume);
+	else if (service_of_volume(&n->sets, volume, rival) && strcmp(rival, name) != 0)
+		ctl_fail(r, CTL_FAILED, "give each service its own volume",
+			 "%s: volume %s belongs to service %s", name, volume, rival);
+	else
+		return true;
+	return false;
+}
+
 /* Returns false after failing the request. */
 static bool check_add(struct netd *n, struct ctl_request *r, json_t *args, struct service_value *v)
 {
@@ -392,6 +413,7 @@ static bool check_add(struct netd *n, struct ctl_request *r, json_t *args, struc
 	return member_require_level(n->member, r, LEVEL_0_3, "services") &&
 	       constraints_nodes_exist(n, r, &v->rules) &&
 	       (!node || (v->first_node = (uint16_t)constraints_find_node(n, r, node))) &&
+	       (!(v->flags & SERVICE_VOLUME) || check_volume(n, r, args)) &&
 	       (!(v->flags & SERVICE_DATA) || check_data_node(n, r, args, v));
 }
 

@@ -401,7 +401,7 @@ int services_start(struct netd *n)
 	services.beat = (struct beat){.every_ms = RETRY_MS / 2, .due = on_beat, .arg = n};
 	beat_start(&services.beat);
 	service_report_start(n);
-	return service_cmd_start(n) ?: node_files_start(n) ?: kddm_link(n->sets.services, &own, n) ?: kddm_link(n->sets.apps, &other, n) ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &other, n);
+	return service_cmd_start(n) ?: node_files_start(n) ?: kddm_link(n->sets.services, &own, n) ?: kddm_link(n->sets.apps, &other, n) ?: kddm_link(n->sets.volumes, &other, n) ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &other, n);
 }
 
 void services_stop(struct netd *n)

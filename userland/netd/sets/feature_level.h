@@ -8,7 +8,7 @@
 
 enum feature_level {
 	LEVEL_0_2 = 1,
-	LEVEL_0_3, /* the tables `data` and `services` */
+	LEVEL_0_3, /* the tables `data`, `services` and `volumes` */
 };
 
 #endif

@@ -16,6 +16,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
+#include "volume_table.h"
 
 void object_read(const struct kddm_object *obj, void *dst, size_t size)
 {
@@ -304,5 +305,7 @@ int objects_register(struct kddm *k, struct objects *out)
 		err = kddm_set_register(k, &data_type, &out->data);
 	if (!err)
 		err = kddm_set_register(k, &services_type, &out->services);
+	if (!err)
+		err = kddm_set_register(k, &volumes_type, &out->volumes);
 	return err;
 }

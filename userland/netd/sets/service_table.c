@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+#include "userland/lib/util/json_fields.h"
 
 #define IS_STRING(array) (memchr(array, 0, sizeof(array)) != NULL)
 
@@ -95,3 +96,19 @@ const struct kddm_type services_type = {
 	.on_death = instance_on_death,
 	.valid = object_valid,
 };
+
+bool service_of_volume(const struct objects *sets, const char *volume, char name[APP_NAME_MAX])
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(sets->services, obj)
+	{
+		json_auto_t *definition = service_is_definition(obj) ? service_definition(obj) : NULL;
+
+		if (field_equals(definition, "volume", volume)) {
+			service_name(obj, name);
+			return true;
+		}
+	}
+	return false;
+}

@@ -20,6 +20,7 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 
 #define SERVICE_SHARED 0x01 /* the instances are backends of load-balanced ports */
 #define SERVICE_DATA   0x02 /* the service has --data directories */
+#define SERVICE_VOLUME 0x04
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_value {
@@ -92,6 +93,9 @@ void instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY
 /* These return NULL if there is no such object. Its value is a struct service_value or instance_value. */
 const struct kddm_object *service_find(const struct objects *sets, const char *name);
 const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index);
+
+/* Returns true if a service is defined with the volume, and copies its name. */
+bool service_of_volume(const struct objects *sets, const char *volume, char name[APP_NAME_MAX]);
 
 /* Records that the instance was lost with `node`. */
 static inline void instance_lose(struct instance_value *v, uint32_t node)

@@ -39,6 +39,8 @@
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/installed.h"
+#include "userland/run/app/volume_option.h"
+#include "ckpt/root/app_volume.h"
 
 /* ---- Code that runs in a child of PID 1 ---- */
 
@@ -53,7 +55,7 @@ static int apply_start_record(const struct run_opts *o)
 	start_record_set_environment();
 	if (o->again || o->remote || json_object_size(o->settings))
 		start_record_set_attributes(true);
-	if (!o->again && !o->image_options.workdir)
+	if (!o->again && !o->image_options.workdir && !volume_option_covers(o, o->cwd))
 		return 0;
 	err = start_record_enter_directory(o);
 	if (err == 0)
@@ -230,6 +232,10 @@ int app_prepare(void)
 	err = app_image_claim() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
 	if (err < 0)
 		return err;
+	app_volume =
+		(struct app_volume){volume_option_name(&run.opts),
+				    run.opts.image ? APP_VOLUME_OF_IMAGE : volume_option_place(&run.opts),
+				    run.opts.uid, run.opts.gid};
 	run.space.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
 	run.space.nested = run.opts.image && image_root.nested;
 	run.space.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;

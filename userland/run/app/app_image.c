@@ -22,6 +22,7 @@
 #include "userland/run/app/start_record.h"
 #include "userland/run/image/description.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "ckpt/root/app_volume.h"
 
 static struct image_scratch scratch = {.lock = -1};
 static int file = -1; /* netd does not remove an image that is open */
@@ -196,7 +197,7 @@ int app_image_mount(void)
 	json_t *shown;
 	pid_t pid;
 
-	if (!run.opts.image)
+	if (!run.opts.image && !app_volume.name)
 		return 0;
 	if (pipe2(report, O_CLOEXEC) < 0)
 		return -errno;

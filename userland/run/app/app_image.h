@@ -19,8 +19,8 @@ int app_image_begin(void);
  */
 int app_image_claim(void);
 /*
- * Mounts the root in the application's namespaces. A restore does this in its own steps. Returns -ECANCELED after
- * printing the cause.
+ * Mounts the volume and the root in the application's namespaces. A restore does this in its own steps. Returns
+ * -ECANCELED after printing the cause.
  */
 int app_image_mount(void);
 void app_image_release(void);

@@ -23,6 +23,7 @@
 #include "userland/run/base/loop.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/served_sockets.h"
+#include "ckpt/datadir/data.h"
 
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
@@ -60,7 +61,7 @@ static int update_names(const char *blob, const int *fds, int n)
 
 	setsid();
 	dup2(fds[0], 2);
-	err = n > 2 ? home_names_renew(run.opts.name, fds[2], run.opts.data)
+	err = n > 2 ? home_names_renew(run.opts.name, fds[2], ckpt_data_real(run.opts.data))
 		    : home_names_repair(run.opts.name, blob && strcmp(blob, EARLY) == 0);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,

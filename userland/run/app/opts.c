@@ -29,6 +29,7 @@
 #include "userland/lib/util/version.h"
 #include "userland/run/app/settings.h"
 #include "userland/run/image/podman_options.h"
+#include "userland/run/app/volume_option.h"
 
 #define LINKS	       16 /* maximum length of a symlink chain */
 #define WEIGHT_DEFAULT 100
@@ -49,6 +50,7 @@ static const char usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"
 			    "  --data DIR      migrate DIR with the application; can be repeated\n"
 			    "  --exclusive DIR no other program uses DIR on shared storage, so a migration\n"
 			    "                  may hand over the locks there; can be repeated\n"
+			    "  --volume NAME:DIR  mount a replicated volume at DIR; see netctl-volume(8)\n"
 			    "  --home NAME     use the localhost of node NAME, or share one with all\n"
 			    "                  applications that have the same --home (default: this node)\n"
 			    "  --hostname NAME use this host name on every node (default: the node's)\n"
@@ -906,7 +908,7 @@ static bool may_be_elsewhere(const struct run_opts *o)
 {
 	const struct image_options *given = &o->image_options;
 
-	return *o->node || o->job || json_object_get(o->settings, "pre") ||
+	return *o->node || o->job || volume_option_name(o) || json_object_get(o->settings, "pre") ||
 	       (**o->cmd != '/' && (given->workdir || given->env || given->env_files));
 }
 
@@ -925,7 +927,7 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	o->cmd = argv + optind;
 	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
-	conflict = placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);
+	conflict = volume_option_apply(o) ?: placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);
 	if (conflict) {
 		log_err("%s", conflict);
 		return OPTS_ERROR;

@@ -8,6 +8,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/loop.h"
+#include "ckpt/datadir/data.h"
 
 #define DELAY_MS     50	  /* keeps the search out of the freeze of a migration */
 #define SETTLE_MS    1000 /* a server may change the owner and mode of its socket after listen() */
@@ -30,7 +31,7 @@ static void send_list(void)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list = own_sockets_list(pids, run.space.init, run.opts.data);
+	json_t *list = own_sockets_list(pids, run.space.init, ckpt_data_real(run.opts.data));
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);

@@ -13,6 +13,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/units.h"
 #include "userland/run/base/cgroup_limits.h"
+#include "userland/run/app/opts.h"
 
 #define UNLIMITED   "infinity"
 #define COMMAND_MAX 4096
@@ -40,7 +41,7 @@ const char *const capability_names[] = {
 };
 /* clang-format on */
 
-enum { REPEATS = 1, NOT_IN_IMAGE = 2, MAY_BE_UNLIMITED = 4 };
+enum { REPEATS = 1, NOT_IN_IMAGE = 2, MAY_BE_UNLIMITED = 4, ONCE = 8 };
 
 struct setting {
 	const char *name;
@@ -151,6 +152,19 @@ static json_t *parse_directory(const struct setting *s, const char *text)
 	return json_pack("[o I]", parse_path(s, path), (json_int_t)mode);
 }
 
+/* Returns [name, path]. */
+static json_t *parse_volume(const struct setting *s, const char *text)
+{
+	const size_t len = strcspn(text, ":/");
+	_free_ char *path = text[len] == ':' ? must(strdup(text + len + 1)) : NULL;
+
+	if (!path || !len || len > OPTS_NAME_MAX || strchr(path, ':'))
+		return NULL;
+	for (size_t end = strlen(path); end > 1 && path[end - 1] == '/';)
+		path[--end] = '\0';
+	return json_pack("[s% o]", text, len, parse_path(s, path));
+}
+
 static bool read_ulimit(const char *text, long long *out)
 {
 	*out = -1;
@@ -225,6 +239,10 @@ static const struct setting settings_table[] = {
 	 PATH_MAX - 1},
 	{"exclusive", parse_path, "the absolute path of a directory, without a final slash", REPEATS, 0,
 	 PATH_MAX - 1},
+	{"volume", parse_volume,
+	 "NAME:DIR once, with a name from `netctl volumes` and an absolute path; for a directory of the "
+	 "node, use --data or --mount",
+	 ONCE, 0, PATH_MAX - 1},
 	{"type", parse_type, "simple, notify or forking"},
 	{"pid-file", parse_path, "the absolute path of a file", 0, 0, PATH_MAX - 1},
 	{"pre", COMMAND},
@@ -253,6 +271,8 @@ const char *setting_parse(json_t *settings, const char *name, const char *value)
 
 	while (strcmp(s->name, name))
 		s++;
+	if (s->flags & ONCE && json_object_get(settings, name))
+		return s->valid;
 	if (!s->parse)
 		parsed = json_true();
 	else

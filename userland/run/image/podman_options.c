@@ -7,8 +7,8 @@
 static const struct {
 	const char *options, *remedy;
 } hints[] = {
-	{" -v --volume --volumes-from ", "use --data DIR:PLACE for a directory that migrates, or --mount "
-					 "DIR:PLACE for one that each node has"},
+	{" -v --volumes-from ", "use --data DIR:PLACE for a directory that migrates, or --mount "
+				"DIR:PLACE for one that each node has"},
 	{" -p -P --publish --publish-all --expose ",
 	 "omit it, because the program's ports appear on the VIP"},
 	{" -i -t --interactive --tty ",

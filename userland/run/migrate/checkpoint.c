@@ -16,6 +16,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/volume_option.h"
 
 /*
  * A checkpoint in a data directory would contain itself, and its restore would replace it. `path` need not
@@ -43,6 +44,10 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
 				 run_state_name(run.state));
+	else if (volume_option_name(&run.opts))
+		supervisor_error(rq, "back up the data with the program's own tools",
+				 "an application with a volume cannot be checkpointed, because its old "
+				 "memory would not match the volume");
 	else if (run.opts.data_node[0])
 		supervisor_error(rq, "try again in a moment",
 				 "the application is being migrated to its data directories on %s",

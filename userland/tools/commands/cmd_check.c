@@ -394,6 +394,22 @@ static void check_netd(json_t *list)
 	    r == -EACCES ? "run this as root, or join the group netssi" : "systemctl enable --now netd");
 }
 
+static void check_volumes(json_t *list)
+{
+	FILE *f = geteuid() == 0 ? popen("ssi-volume --check 2>&1", "re") : NULL;
+	char why[200] = "", text[256];
+
+	if (!f)
+		return;
+	fscanf(f, "%199[^\n]", why);
+	snprintf(text, sizeof(text), "this node cannot hold a copy of a volume: %s", why);
+	if (pclose(f) == 0)
+		add(list, "volumes", "ok", "DRBD and its tools are available", "");
+	else
+		add(list, "volumes", "warn", text,
+		    "to use volumes, install drbd-utils, e2fsprogs and a kernel with DRBD 8.4");
+}
+
 /* Add the sbin directories to PATH, so that modprobe and modinfo are found for all users. */
 static void find_tools(void)
 {
@@ -463,6 +479,7 @@ static int run_check(struct netctl *c)
 	check_tc(list);
 	check_programs(list, "hooks", "/etc/netssi/takeover.d");
 	check_programs(list, "probes", "/etc/netssi/probe.d");
+	check_volumes(list);
 	check_netd(list);
 	json_array_foreach(list, i, o) failed |= !strcmp(field_string(o, "ok"), "fail");
 	if (!netctl_json(c, list))

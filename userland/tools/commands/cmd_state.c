@@ -136,6 +136,34 @@ static void add_ports(json_t *list, json_t *ports)
 	free(pinned);
 }
 
+/* The cluster chooses the nodes of image files, so they are not exported. */
+static void add_volumes(json_t *list, json_t *volumes)
+{
+	json_t *volume, *copy;
+	size_t i, k;
+
+	json_array_foreach(volumes, i, volume)
+	{
+		json_t *words = json_pack("[s s s s o s o]", "volume", "create", field_text(volume, "volume"),
+					  "--size", json_sprintf("%lldM", field_int(volume, "bytes") >> 20),
+					  "--copies", json_sprintf("%lld", field_int(volume, "wanted")));
+		char nodes[512] = "";
+
+		json_array_foreach(json_object_get(volume, "copies"), k, copy)
+		{
+			if (k < (size_t)field_int(volume, "wanted"))
+				snprintf(nodes + strlen(nodes), sizeof(nodes) - strlen(nodes), "%s%s%s%s",
+					 k ? "," : "--nodes=", field_text(copy, "node"),
+					 field_string(copy, "device") ? ":" : "", field_text(copy, "device"));
+		}
+		if (strchr(nodes, ':'))
+			json_array_append_new(words, json_string(nodes));
+		if (*nodes) /* otherwise the volume is being deleted */
+			add_command(list, json_incref(words));
+		json_decref(words);
+	}
+}
+
 static void add_services(json_t *list, json_t *services)
 {
 	for (size_t i = 0; i < json_array_size(services); i++)
@@ -165,6 +193,7 @@ static int run_export(struct netctl *c)
 	} parts[] = {{"settings", add_settings},
 		     {"vips", add_vips},
 		     {"ports", add_ports},
+		     {"volumes", add_volumes},
 		     {"services", add_services}};
 	json_t *list = json_array(), *o;
 	int r = EXIT_OK;
@@ -188,7 +217,7 @@ static int run_export(struct netctl *c)
 
 const struct netctl_command cmd_export = {
 	.name = "export",
-	.summary = "print commands that recreate the cluster's settings, VIPs, pinned ports and services",
+	.summary = "print commands that recreate the settings, VIPs, pinned ports, volumes and services",
 	.options = {{"secrets", NULL, VALUE_NONE, NULL,
 		     "include the values of the services' environment (root only)"}},
 	.run = run_export,
@@ -229,7 +258,8 @@ static char *read_all(const char *path, const char **why)
 static bool is_idempotent(const struct netctl_command *cmd)
 {
 	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
-	       cmd == &cmd_port_del || cmd == &cmd_service_add || cmd == &cmd_service_del;
+	       cmd == &cmd_port_del || cmd == &cmd_service_add || cmd == &cmd_service_del ||
+	       cmd == &cmd_volume_create;
 }
 
 /* For an empty line, returns 0 and sets *out to NULL. */
@@ -255,7 +285,8 @@ static int parse_line(struct netctl *c, char *line, struct step **out)
 		s->text = text = must(asprintf(&text, "service add %s", s->c.arg[0]) < 0 ? NULL : text);
 	}
 	if (s->c.help || !is_idempotent(s->c.command))
-		return print_error(EXIT_USAGE, "use set, or add or del of vip, port or service",
+		return print_error(EXIT_USAGE,
+				   "use set, volume create, or add or del of vip, port or service",
 				   "'%s' is not allowed in a command file", text);
 	return s->c.command == &cmd_set && !s->c.arg[1]
 		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")

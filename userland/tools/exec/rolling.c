@@ -221,9 +221,29 @@ static bool quorum_without(const struct node *down, bool plan)
 					    name_of(down), left, voters);
 }
 
+/* A copy that is being resynchronized is unusable, so neither of a volume's nodes may go down meanwhile. */
+static bool volumes_are_mirrored(const struct node *n)
+{
+	json_auto_t *volumes = query("volumes");
+	json_t *volume, *copy;
+	size_t i, k;
+
+	json_array_foreach(volumes, i, volume)
+	{
+		json_array_foreach(json_object_get(volume, "copies"), k, copy)
+		{
+			if (field_equals(copy, "node", name_of(n)) &&
+			    field_int(volume, "current") < field_int(volume, "wanted"))
+				return problem("volume %s has a copy that is not current",
+					       field_text(volume, "volume"));
+		}
+	}
+	return true;
+}
+
 static bool may_reboot(const struct node *n)
 {
-	return quorum_without(n, false);
+	return quorum_without(n, false) && volumes_are_mirrored(n);
 }
 
 /* Steals `result`, which is that of `netctl status`. */

@@ -4,6 +4,7 @@
 
 #include "userland/netd/moves/move_source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/volumes/volumes.h"
 
 /* A retry scans the files again, because an upgrade may have happened in between. */
 static bool program(void *arg)
@@ -12,6 +13,8 @@ static bool program(void *arg)
 
 	s->program = move_program_new(s->app, json_object_get(s->checked, "files"),
 				      json_object_get(supervisor_hello(move_source_supervisor(s)), "data"));
+	if (s->program && !json_object_get(supervisor_hello(move_source_supervisor(s)), "image"))
+		json_array_append_new(s->program->data, json_string(volumes_place(s->netd, s->app)));
 	return steps_work(&s->steps, move_program_read, s->program);
 }
 

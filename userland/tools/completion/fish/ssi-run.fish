@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -49,6 +49,7 @@ complete -c ssi-run -l type -x -a 'simple notify forking' -d 'when the program i
 complete -c ssi-run -l pid-file -x -d 'PID file of a forking daemon'
 complete -c ssi-run -l exclusive -r -d 'directory on shared storage whose locks are handed over'
 complete -c ssi-run -l directory -x -d 'directory to create on each node'
+complete -c ssi-run -l volume -x -d 'replicated volume to mount, as NAME:DIR'
 complete -c ssi-run -l replaces -x -d 'systemd unit to stop and block'
 complete -c ssi-run -l pre -x -d 'command before the start'
 complete -c ssi-run -l post -x -d 'command after the start'

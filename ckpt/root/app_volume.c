@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "ckpt/root/app_volume.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/ext4.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "ckpt/root/volume.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/proto/volume.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/safe_path.h"
+
+/* The whole file system stays mounted here, because an unmount would add an RCU grace period to the freeze. */
+#define CONTENT VOLUME_MOUNT "/" VOLUME_CONTENT
+
+struct app_volume app_volume;
+
+static int failed(char error[CKPT_ERROR_MAX], const char *verb, int err)
+{
+	if (err < 0)
+		snprintf(error, CKPT_ERROR_MAX, "cannot %s volume %s at %.800s: %s", verb, app_volume.name,
+			 app_volume.place,
+			 err == -ELOOP ? "the path contains a symlink that is not owned by root"
+				       : strerror(-err));
+	return err;
+}
+
+/* A new volume belongs to the program's user. An image has its own rules; see volume.h. */
+static int adopt_if_new(void)
+{
+	struct stat st;
+
+	if (image_root.file || !app_volume.uid || stat(CONTENT, &st) < 0 || st.st_uid ||
+	    !root_is_empty(AT_FDCWD, CONTENT))
+		return 0;
+	return chown(CONTENT, app_volume.uid, app_volume.gid) < 0 ? -errno : 0;
+}
+
+static int mount_content(void)
+{
+	_free_ char *device = realpath(volume_device_link(app_volume.name).path, NULL);
+	_close_ int place = device ? safe_path_open(app_volume.place, true) : -errno, content = -1;
+
+	if (place < 0)
+		return place;
+	mkdir(VOLUME_MOUNT, 0700);
+	if (mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, NULL) < 0)
+		return -errno;
+	content = open_tree(AT_FDCWD, CONTENT, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_SYMLINK_NOFOLLOW);
+	if (content < 0 ||
+	    move_mount(content, "", place, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) < 0)
+		return -errno;
+	return adopt_if_new();
+}
+
+int app_volume_mount(char error[CKPT_ERROR_MAX])
+{
+	return app_volume.name ? failed(error, "mount", mount_content()) : 0;
+}
+
+/* FIFREEZE would do the same, but would leave the file system frozen if this process were killed. */
+int app_volume_flush(bool empty_journal, char error[CKPT_ERROR_MAX])
+{
+	_close_ int fd = -1;
+
+	if (!app_volume.name)
+		return 0;
+	fd = open(CONTENT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0 || syncfs(fd) < 0 || (empty_journal && ioctl(fd, EXT4_IOC_CHECKPOINT, &(uint32_t){0}) < 0))
+		return failed(error, "flush", -errno);
+	return 0;
+}
+
+bool app_volume_is(dev_t device)
+{
+	struct stat st;
+
+	return app_volume.name && stat(volume_device_link(app_volume.name).path, &st) == 0 &&
+	       st.st_rdev == device;
+}
+
+static int percent(uint64_t available, uint64_t total)
+{
+	return 100 - (int)(available * 100 / MAX(total, 1));
+}
+
+int app_volume_usage(pid_t pid)
+{
+	_close_ int root = -1, place = -1;
+	struct statvfs fs;
+	struct stat st;
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/root", pid);
+	root = open(path, O_PATH | O_CLOEXEC);
+	place = root < 0 ? -ESRCH : image_open(root, app_volume.place, O_PATH);
+	if (place < 0)
+		return place == -ENOENT ? -ENXIO : place;
+	if (fstat(place, &st) < 0 || fstatvfs(place, &fs) < 0)
+		return -errno;
+	return app_volume_is(st.st_dev)
+		       ? MAX(percent(fs.f_bavail, fs.f_blocks), percent(fs.f_favail, fs.f_files))
+		       : -ENXIO;
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "volume_table.h"
+
+#include <string.h>
+
+#define IS_TERMINATED(text) memchr(text, 0, sizeof(text))
+
+static bool copy_valid(const struct volume_copy *c)
+{
+	return IS_TERMINATED(c->device) && IS_TERMINATED(c->report.error);
+}
+
+static bool volume_valid(const void *key, size_t key_len, const void *value, size_t value_len)
+{
+	struct volume_value v;
+
+	if (!key_len || key_len >= VOLUME_NAME_SIZE || memchr(key, '/', key_len) || value_len < sizeof(v))
+		return false;
+	memcpy(&v, value, sizeof(v));
+	return v.id && v.bytes && v.number - VOLUME_FIRST < VOLUMES_MAX && v.phase >= VOLUME_ALONE &&
+	       v.phase <= VOLUME_DELETING && copy_valid(&v.owner) && copy_valid(&v.mirror) &&
+	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from);
+}
+
+const struct kddm_type volumes_type = {
+	.id = OBJECT_VOLUMES,
+	.name = "volumes",
+	.valid = volume_valid,
+	.level = LEVEL_0_3,
+};
+
+const struct kddm_object *volume_find(const struct objects *sets, const char *name)
+{
+	return name && *name ? kddm_find(sets->volumes, name, strlen(name)) : NULL;
+}
+
+uint32_t volume_user_node(const struct objects *sets, const struct volume_value *v)
+{
+	struct app_value app;
+
+	return objects_app(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node : 0;
+}
+
+const struct kddm_object *volume_of_app(const struct objects *sets, const char *app)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(sets->volumes, obj)
+	{
+		if (!strcmp(volume_of(obj)->app, app) && volume_user_node(sets, volume_of(obj)))
+			break;
+	}
+	return obj;
+}
+
+int volume_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
+	       const struct volume_value *v)
+{
+	if (v->phase == VOLUME_DELETING && !v->former[0])
+		return kddm_remove(b, sets->volumes, obj->key, obj->key_len, obj->version);
+	return kddm_put(b, sets->volumes, obj->key, obj->key_len, v, sizeof(*v), obj->version);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The replicated table `volumes`, keyed by name. A record decides which copies are current and which node may write.
+ * Records survive the failure of any node, and every change is a compare-and-set; see volumes/volume_rules.h.
+ */
+#ifndef SSI_VOLUME_TABLE_H
+#define SSI_VOLUME_TABLE_H
+
+#include "objects.h"
+#include "userland/lib/proto/volume.h"
+
+#define VOLUME_FORMER_MAX 16
+
+enum volume_phase {
+	VOLUME_ALONE = 1, /* only the owner's copy is current, and the copies must not connect */
+	VOLUME_SYNCING,	  /* the copies may connect, and the mirror catches up */
+	VOLUME_MIRRORED,  /* both copies are current, so the owner must not write without the mirror */
+	VOLUME_HANDOVER,  /* like VOLUME_ALONE, but a migration can still return to the previous owner */
+	VOLUME_DELETING,
+};
+
+/* What a node has last reported about its copy. */
+struct volume_report {
+	uint8_t failed;		/* the copy cannot be used */
+	uint8_t synced_percent; /* owner, in VOLUME_SYNCING */
+	uint8_t used_percent;	/* owner: of the blocks or the inodes, whichever is higher */
+	char error[221];
+};
+
+struct volume_copy {
+	uint64_t bytes; /* 0 until the node has created the copy */
+	uint32_t node;	/* 0: there is no such copy */
+	uint32_t pad;
+	char device[VOLUME_DEVICE_SIZE];
+	struct volume_report report;
+};
+
+struct volume_value {
+	uint64_t id; /* random, so that a later volume with this name never uses an old copy */
+	uint64_t bytes;
+	uint64_t session;      /* the only connection that the copies may begin */
+	uint64_t since_ms;     /* Unix time at which the mirror stopped being current */
+	uint64_t app_since_ms; /* with `app`, identifies the application that has last claimed the volume */
+	uint32_t number;
+	uint8_t phase;	/* enum volume_phase */
+	uint8_t copies; /* wanted: 1 or 2 */
+	uint8_t yields; /* `netctl volume move` takes the owner's copy away */
+	uint8_t pad;
+	struct volume_copy owner, mirror;
+	struct volume_copy next;	    /* is to replace the mirror */
+	uint16_t former[VOLUME_FORMER_MAX]; /* nodes that have yet to erase a copy */
+	char app[APP_NAME_MAX];
+	char from[VOLUME_FROM_SIZE];
+};
+
+extern const struct kddm_type volumes_type;
+
+/* Results are valid until control returns to the loop, and are NULL if there is no such volume. */
+const struct kddm_object *volume_find(const struct objects *sets, const char *name);
+/* Returns the volume that the application has claimed. */
+const struct kddm_object *volume_of_app(const struct objects *sets, const char *app);
+/* Returns the node of the application that uses the volume, or 0. */
+uint32_t volume_user_node(const struct objects *sets, const struct volume_value *v);
+/* Adds a write of `v` that is conditional on `obj`. It removes a deleted volume that no node has any more. */
+int volume_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
+	       const struct volume_value *v);
+
+static inline const struct volume_value *volume_of(const struct kddm_object *obj)
+{
+	return obj ? (const struct volume_value *)obj->value : NULL;
+}
+
+#endif

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Connects applications with their volumes. A start or a migration takes no step itself: it changes the tables, from
+ * which the rules derive the steps, and then waits here.
+ */
+#include "userland/netd/apps/app_cgroup.h"
+#include "volumes_int.h"
+
+#define MEASURE_MS  10000
+#define SEE_VOLUMES "see `netctl volumes`"
+
+struct waiter {
+	struct waiter *next;
+	struct netd *netd;
+	char app[APP_NAME_MAX];
+	enum volume_need need;
+	bool claims; /* a write of the claim is pending */
+	volumes_ready_fn *done;
+	void *arg;
+};
+
+static struct waiter *waiters;
+
+static const char *option_part(struct netd *n, const char *app, size_t index)
+{
+	json_t *hello = supervisor_hello(supervisors_find(apps_supervisors(n->apps), app));
+
+	return json_string_value(
+		json_array_get(json_object_get(json_object_get(hello, "settings"), "volume"), index));
+}
+
+const char *volumes_name(struct netd *n, const char *app)
+{
+	return option_part(n, app, 0);
+}
+
+const char *volumes_place(struct netd *n, const char *app)
+{
+	return option_part(n, app, 1);
+}
+
+bool volume_app_runs(struct netd *n, const char *app)
+{
+	const enum supervisor_state state =
+		supervisor_state(supervisors_find(apps_supervisors(n->apps), app));
+
+	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_PAUSED;
+}
+
+bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t node)
+{
+	const struct volume_copy *copy = volume_copy_on(v, node);
+
+	return copy && volume_copy_usable(n, copy) &&
+	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_usable(n, &v->owner));
+}
+
+/* ---- reasons to give up ---- */
+
+static json_t *start_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
+{
+	struct netd *n = w->netd;
+	char remedy[NODE_NAME_MAX + 48];
+
+	if (volume_user_node(&n->sets, v) && strcmp(v->app, w->app) != 0)
+		return answer_error("stop that application first", "volume %s is in use by %s", name, v->app);
+	if (volumes_can_start(n, v, member_self(n->member)))
+		return NULL;
+	snprintf(remedy, sizeof(remedy), "start it with --node %s, or as a service",
+		 member_name(n->member, v->owner.node));
+	return answer_error(volume_copy_usable(n, &v->owner) ? remedy : SEE_VOLUMES,
+			    "this node has no current copy of volume %s", name);
+}
+
+static json_t *migration_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
+{
+	const uint32_t self = member_self(w->netd->member);
+	const struct volume_copy *target;
+	struct move_value m;
+
+	if (!volume_move(w->netd, v, &m) || m.step == MOVE_ABORTED)
+		return answer_error(NULL, "the migration has ended");
+	target = volume_copy_on(v, m.dst);
+	if (target && target->report.failed)
+		return answer_error(SEE_VOLUMES, "volume %s on %s: %s", name,
+				    member_name(w->netd->member, m.dst), target->report.error);
+	if (w->need == VOLUME_TO_LEAVE && *v->owner.report.error)
+		return answer_error(SEE_VOLUMES, "volume %s: %s", name, v->owner.report.error);
+	if (v->owner.node != self && (w->need == VOLUME_TO_LEAVE || !target || v->phase != VOLUME_MIRRORED))
+		return answer_error("try again", "this node's copy of volume %s is no longer current", name);
+	return NULL;
+}
+
+/* ---- waiting ---- */
+
+static void on_claimed(void *arg, const struct kddm_result *result)
+{
+	((struct waiter *)arg)->claims = false;
+	volumes_wake(0);
+}
+
+static void claim(struct waiter *w, const struct kddm_object *obj, const struct app_value *app)
+{
+	struct volume_value v = *volume_of(obj);
+
+	strncpy(v.app, w->app, sizeof(v.app));
+	v.app_since_ms = app->since_ms;
+	if (v.yields) /* the application takes precedence over `netctl volume move` */
+		v.next = (struct volume_copy){0};
+	v.yields = false;
+	w->claims = true;
+	volume_submit(w->netd, obj, &v, on_claimed, w);
+}
+
+/* A later netd must know which application to kill before it completes held writes. */
+static bool note_user(const struct volume_local *l, const char *app)
+{
+	const struct volume_path link = volume_run_file(l->number, "user");
+
+	unlink(link.path);
+	return symlink(app, link.path) == 0;
+}
+
+static bool is_ready(const struct waiter *w, const struct volume_value *v)
+{
+	struct volume_facts f;
+	struct volume_local *l = volume_local(v, &f);
+	struct move_value m;
+
+	if (!l || l->activity == VOLUME_RUNS || l->activity == VOLUME_UNCHECKED)
+		return false;
+	switch (w->need) {
+	case VOLUME_TO_START:
+		return volume_is_writable(v, &f) && v->phase != VOLUME_HANDOVER && !f.mounted &&
+		       note_user(l, w->app);
+	case VOLUME_TO_LEAVE:
+		return v->phase == VOLUME_MIRRORED && v->mirror.node == f.target &&
+		       f.drbd.link == DRBD_CONNECTED;
+	case VOLUME_TO_RESTORE:
+		l->arrival = volume_move(w->netd, v, &m) ? m.id : 0;
+		return (volume_is_split(v, &f) || volume_is_writable(v, &f)) && note_user(l, w->app);
+	default:
+		return v->owner.node == f.self;
+	}
+}
+
+/* Until a standby has started, its supervisor is called NAME@. */
+static const char *awaited_name(const struct waiter *w)
+{
+	char standby[APP_NAME_MAX + 1];
+
+	snprintf(standby, sizeof(standby), "%s@", w->app);
+	return volumes_name(w->netd, w->app)
+		       ?: w->need == VOLUME_TO_START ? volumes_name(w->netd, standby)
+						     : NULL;
+}
+
+/* Returns true if the wait is over, and then sets *error on failure. */
+static bool is_over(struct waiter *w, json_t **error)
+{
+	struct netd *n = w->netd;
+	const char *name = awaited_name(w);
+	const struct kddm_object *obj = volume_find(&n->sets, name);
+	const struct volume_value *v = volume_of(obj);
+	struct app_value app;
+
+	if (!name || !objects_app(&n->sets, w->app, &app, NULL) ||
+	    (w->need == VOLUME_TO_START && app.node != member_self(n->member)))
+		*error = answer_error(NULL, "the application has ended");
+	else if (!v || v->phase == VOLUME_DELETING)
+		*error = answer_error("create it with `netctl volume create`", "there is no volume %s", name);
+	else
+		*error = w->need == VOLUME_TO_START ? start_refusal(w, name, v)
+						    : migration_refusal(w, name, v);
+	if (*error)
+		return true;
+	if (volume_user_node(&n->sets, v))
+		return is_ready(w, v);
+	claim(w, obj, &app);
+	return false;
+}
+
+void volume_waiters_check(struct netd *n)
+{
+	for (struct waiter *w = take_ptr(waiters), *next; w; w = next) {
+		json_auto_t *error = NULL;
+
+		next = w->next;
+		if (!w->claims && is_over(w, &error)) {
+			w->done(w->arg, error);
+			free(w);
+		} else {
+			w->next = waiters;
+			waiters = w;
+		}
+	}
+}
+
+bool volumes_await(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done, void *arg)
+{
+	struct waiter w = {.next = waiters, .netd = n, .need = need, .done = done, .arg = arg};
+	const struct volume_value *v = volume_of(volume_find(&n->sets, volumes_name(n, app)));
+
+	snprintf(w.app, sizeof(w.app), "%s", app);
+	if (!awaited_name(&w) || (need == VOLUME_TO_RESUME && v && v->owner.node == member_self(n->member)))
+		return false;
+	waiters = must(malloc(sizeof(w)));
+	*waiters = w;
+	volumes_wake(0);
+	return true;
+}
+
+/* ---- the outcome of a migration ---- */
+
+typedef bool condition_fn(const struct volume_value *v, const struct volume_facts *f);
+
+/* Returns -ENODATA if this node may not become the owner. */
+static int take(struct kddm_batch *b, struct netd *n, const char *app, condition_fn *may,
+		enum volume_phase phase)
+{
+	const struct kddm_object *obj = volume_of_app(&n->sets, app);
+	struct volume_facts f;
+	const struct volume_local *l = volume_local(volume_of(obj), &f);
+	struct volume_value v;
+
+	if (!obj)
+		return volumes_name(n, app) ? -ENODATA : 0;
+	v = *volume_of(obj);
+	if (v.owner.node == member_self(n->member))
+		return 0;
+	if (!l || (l->activity == VOLUME_RUNS && l->step == VOLUME_EVICT) || !may(&v, &f))
+		return -ENODATA;
+	volume_give(&v, f.self, phase, (uint64_t)realtime_ms());
+	return volume_put(b, &n->sets, obj, &v);
+}
+
+int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
+{
+	return take(b, n, app, volume_is_split, VOLUME_HANDOVER);
+}
+
+int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app)
+{
+	int err = take(b, n, app, volume_may_return, VOLUME_ALONE);
+
+	if (err != -ENODATA)
+		return err;
+	log_err("terminating application %s: its volume cannot return to this node", app);
+	app_cgroup_kill(app);
+	return 0;
+}
+
+/* A supervisor that discards frozen processes also keeps their sockets silent, so it is not disturbed. */
+void volume_kill_user(struct volume_local *l, const struct volume_facts *f)
+{
+	const struct volume_value *v = volume_of(volume_record(l));
+	char app[APP_NAME_MAX] = "";
+	struct move_value m;
+
+	if (readlink(volume_run_file(l->number, "user").path, app, sizeof(app) - 1) < 0)
+		return;
+	if (volume_move(l->netd, v, &m) && !strcmp(v->app, app) && !volume_app_runs(l->netd, app) &&
+	    f->self == (m.step == MOVE_FLIPPED ? m.src : m.dst))
+		return;
+	log_warn("terminating application %s: this node no longer has the current copy of volume %s", app,
+		 l->name);
+	app_cgroup_kill(app);
+}
+
+/* ---- space ---- */
+
+static void on_measured(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct volume_local *l = arg;
+
+	l->report.used_percent = (uint8_t)field_int(ok, "used_percent");
+}
+
+/* The file system is mounted only in the application's namespace. */
+void volume_measure(struct volume_local *l, const struct volume_value *v)
+{
+	struct netd *n = l->netd;
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), v->app);
+
+	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS || supervisor_state(k) != SUPERVISOR_RUNNING ||
+	    !volume_user_node(&n->sets, v))
+		return;
+	l->measured_ms = uv_now(n->loop);
+	supervisor_call(k, json_pack("{ss}", "op", "volume"), -1, MEASURE_MS, on_measured, l);
+}

@@ -1,0 +1,447 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The commands that change a volume. Each edits the record, has the nodes of new or larger copies probed, and then
+ * writes the record. It returns at that point, and netctl follows the progress.
+ */
+#include <sys/param.h>
+
+#include "userland/netd/apps/apps_rules.h"
+#include "userland/netd/apps/ask.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/sets/service_table.h"
+#include "volumes_int.h"
+
+#define REVERT_OP   "volume-revert"
+#define TRIES_MAX   20
+#define SEE_VOLUMES "see `netctl volumes`"
+
+struct command;
+/* Changes `v`, which is zeroed for a new volume. Returns an answer_error() or NULL. */
+typedef json_t *edit_fn(struct command *c, struct volume_value *v);
+
+struct command {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *args;
+	const char *name;
+	edit_fn *edit;
+	json_t *survey;	    /* `create` without --nodes: the answers of all nodes */
+	uint32_t probed[2]; /* the nodes that have been asked for room */
+	unsigned int tries;
+};
+
+/* ---- arguments ---- */
+
+static json_t *read_size(struct command *c, uint64_t *bytes)
+{
+	const json_int_t given = field_int(c->args, "bytes");
+
+	if (given < VOLUME_BYTES_MIN || given > VOLUME_BYTES_MAX)
+		return answer_error("use 16M to 256T", "the size is out of range");
+	*bytes = roundup((uint64_t)given, 1 << 20);
+	return NULL;
+}
+
+/* `text` is NODE or NODE:DEVICE. */
+static json_t *read_copy(struct netd *n, const char *text, struct volume_copy *copy)
+{
+	const char *colon = strchr(text, ':');
+	_free_ char *node = must(strndup(text, strcspn(text, ":")));
+
+	*copy = (struct volume_copy){.node = member_find(n->member, node)};
+	if (!member_alive(n->member, copy->node) || member_witness(n->member, copy->node))
+		return answer_error("choose a node that is up and not a witness; see `netctl nodes`",
+				    "node '%s' cannot hold a copy", node);
+	if (colon && (colon[1] != '/' || strlen(colon) > sizeof(copy->device)))
+		return answer_error("use an absolute path of at most 127 characters",
+				    "the device of %s is not valid", node);
+	strcpy(copy->device, colon ? colon + 1 : "");
+	return NULL;
+}
+
+/* ---- create ---- */
+
+static uint32_t free_number(struct netd *n)
+{
+	bool used[VOLUMES_MAX + 1] = {0};
+	const struct kddm_object *obj;
+	uint32_t index = 0;
+
+	kddm_for_each(n->sets.volumes, obj) used[volume_of(obj)->number - VOLUME_FIRST] = true;
+	while (used[index])
+		index++;
+	return VOLUME_FIRST + index;
+}
+
+static json_t *take_named_nodes(struct command *c, struct volume_value *v)
+{
+	json_t *nodes = json_object_get(c->args, "nodes"), *error = NULL;
+
+	if (json_array_size(nodes) != v->copies)
+		return answer_error("name one node for each copy, or change --copies",
+				    "--nodes does not name %u nodes", v->copies);
+	for (size_t i = 0; i < v->copies && !error; i++)
+		error = read_copy(c->netd, json_string_value(json_array_get(nodes, i)) ?: "",
+				  i ? &v->mirror : &v->owner);
+	if (!error && v->owner.node == v->mirror.node)
+		return answer_error("name two different nodes", "both copies would be on one node");
+	return error;
+}
+
+static json_t *choose_nodes(struct command *c, struct volume_value *v)
+{
+	struct netd *n = c->netd;
+	const uint32_t self = member_self(n->member);
+	const bool fits_here = field_int(json_object_get(c->survey, member_self_name(n->member)), "room");
+	const char *node;
+	json_t *answer;
+
+	v->owner.node = *v->from || (fits_here && !member_drained(n->member, self))
+				? self
+				: volume_best_node(n, v, c->survey);
+	v->mirror.node = v->copies > 1 ? volume_best_node(n, v, c->survey) : 0;
+	if (v->owner.node && (v->mirror.node || v->copies == 1))
+		return NULL;
+	json_object_foreach(c->survey, node, answer)
+	{
+		if (field_string(answer, "error"))
+			return answer_error(
+				"run `netctl check` on the nodes, or free space in " VOLUME_STATE_DIR,
+				"too few nodes can hold a copy; %s: %s", node, field_text(answer, "error"));
+	}
+	return answer_error("add or resume a node, or use --copies 1", "too few nodes can hold a copy");
+}
+
+static json_t *compare_existing(const struct volume_value *v, const struct volume_value *wanted)
+{
+	if (v->bytes != wanted->bytes || v->copies != wanted->copies ||
+	    (*wanted->from && strcmp(v->from, wanted->from) != 0))
+		return answer_error("choose another name, or use `netctl volume grow`",
+				    "it exists with another size, number of copies or source");
+	return NULL;
+}
+
+static json_t *edit_create(struct command *c, struct volume_value *v)
+{
+	const char *from = field_text(c->args, "from");
+	struct volume_value fresh = {.id = volume_random_id(),
+				     .since_ms = (uint64_t)realtime_ms(),
+				     .number = free_number(c->netd),
+				     .phase = VOLUME_ALONE,
+				     .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
+	json_t *error = read_size(c, &fresh.bytes);
+
+	if (error)
+		return error;
+	if (*from && (*from != '/' || strlen(from) >= sizeof(fresh.from)))
+		return answer_error("use an absolute path of at most 511 characters", "--from is not valid");
+	strcpy(fresh.from, from);
+	if (v->id)
+		return compare_existing(v, &fresh);
+	if (fresh.number == VOLUME_FIRST + VOLUMES_MAX)
+		return answer_error("delete a volume first", "the cluster already has %d volumes",
+				    VOLUMES_MAX);
+	*v = fresh;
+	return json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
+}
+
+/* ---- grow, move and del ---- */
+
+static json_t *edit_grow(struct command *c, struct volume_value *v)
+{
+	const uint64_t before = v->bytes;
+	json_t *error = read_size(c, &v->bytes);
+
+	if (!error && v->bytes < before)
+		return answer_error("create a smaller volume and copy the files",
+				    "it has %llu MiB and cannot shrink", (unsigned long long)before >> 20);
+	if (!error && v->bytes > before && (!v->owner.bytes || !volume_copy_usable(c->netd, &v->owner)))
+		return answer_error(SEE_VOLUMES, "its current copy is not available");
+	return error;
+}
+
+static json_t *edit_move(struct command *c, struct volume_value *v)
+{
+	struct netd *n = c->netd;
+	const char *from = field_text(c->args, "from");
+	json_t *error = read_copy(n, field_text(c->args, "to"), &v->next);
+
+	if (error)
+		return error;
+	v->yields = !strcmp(from, member_name(n->member, v->owner.node));
+	if (!v->yields && (v->copies == 1 || strcmp(from, member_name(n->member, v->mirror.node)) != 0))
+		return answer_error(SEE_VOLUMES, "it has no copy on %s", from);
+	if (volume_copy_on(v, v->next.node))
+		return answer_error(SEE_VOLUMES, "it already has a copy on %s",
+				    member_name(n->member, v->next.node));
+	if (v->yields && volume_user_node(&n->sets, v))
+		return answer_error("migrate or stop that application first", "%s uses the copy on %s",
+				    v->app, from);
+	if (!volume_copy_usable(n, &v->owner))
+		return answer_error(SEE_VOLUMES, "its current copy is not available");
+	if (v->yields && v->mirror.node && v->phase != VOLUME_MIRRORED)
+		return answer_error("wait for the mirror, or move the mirror first",
+				    "the copy on %s is the only current one", from);
+	return NULL;
+}
+
+static json_t *refuse_in_use(struct command *c, const struct volume_value *v)
+{
+	char service[APP_NAME_MAX];
+
+	if (service_of_volume(&c->netd->sets, c->name, service))
+		return answer_error("delete that service first", "it belongs to service %s", service);
+	return volume_user_node(&c->netd->sets, v)
+		       ? answer_error("stop that application first", "it is in use by %s", v->app)
+		       : NULL;
+}
+
+static json_t *edit_del(struct command *c, struct volume_value *v)
+{
+	volume_retire(v, &v->owner);
+	volume_retire(v, &v->mirror);
+	v->next = (struct volume_copy){0};
+	v->phase = VOLUME_DELETING;
+	return refuse_in_use(c, v);
+}
+
+/* ---- the common sequence ---- */
+
+static void proceed(struct command *c);
+
+static void command_free(struct command *c)
+{
+	json_decref(c->args);
+	json_decref(c->survey);
+	free(c);
+}
+
+/* Steals `error`. */
+static void finish(struct command *c, json_t *error, bool changed)
+{
+	if (error)
+		ctl_fail(c->request, CTL_FAILED, field_string(error, "remedy"), "volume %s: %s", c->name,
+			 field_text(error, "error"));
+	else
+		ctl_ok(c->request, json_pack("[{ss sb}]", "volume", c->name, "changed", changed));
+	json_decref(error);
+	command_free(c);
+}
+
+static void on_written(void *arg, const struct kddm_result *result)
+{
+	const int err = kddm_result_error(result);
+	struct command *c = arg;
+
+	if (!err) {
+		finish(c, NULL, true);
+	} else if (!result->status && c->tries++ < TRIES_MAX) {
+		proceed(c);
+	} else {
+		ctl_fail_status(c->request, err, c->name);
+		command_free(c);
+	}
+}
+
+static void on_probed(void *arg, int status, json_t *answer)
+{
+	struct command *c = arg;
+
+	if (field_int(answer, "room"))
+		proceed(c);
+	else
+		finish(c,
+		       answer_error(NULL, "%s: %s", member_name(c->netd->member, c->probed[0]),
+				    answer_why(status, answer)),
+		       false);
+}
+
+/* Returns true if the node is being asked. */
+static bool probe(struct command *c, const struct volume_value *v, const struct volume_copy *copy)
+{
+	json_auto_t *request = NULL;
+
+	if (!volume_copy_usable(c->netd, copy) || copy->node == c->probed[0] || copy->node == c->probed[1])
+		return false;
+	c->probed[1] = c->probed[0];
+	c->probed[0] = copy->node;
+	request = volumes_probe_request(c->name, v, copy->device,
+					copy == &v->owner && !copy->bytes ? v->from : "");
+	peer_call(c->netd->peers, copy->node, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_probed, c);
+	return true;
+}
+
+/* Two nodes must not give the same number to different volumes, so every creation also rewrites one common object. */
+static void write_new(struct command *c, const struct volume_value *v)
+{
+	static const char key[] = "volumes/created";
+	struct kddm_set *conf = kddm_set_by_id(c->netd->kddm, OBJECT_CONF);
+	const struct kddm_object *last = kddm_find(conf, key, strlen(key));
+	struct kddm_batch *b = must(kddm_batch_new(c->netd->kddm, true));
+
+	kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name), last ? last->version : KDDM_ABSENT);
+	kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v), KDDM_ABSENT);
+	kddm_submit(b, on_written, c);
+}
+
+static void proceed(struct command *c)
+{
+	const struct kddm_object *obj = volume_find(&c->netd->sets, c->name);
+	struct volume_value v = obj ? *volume_of(obj) : (struct volume_value){0};
+	json_t *error;
+
+	if (!obj && c->edit != edit_create)
+		error = answer_error("`netctl volumes` lists the volumes", "there is no such volume");
+	else if (v.phase == VOLUME_DELETING && c->edit != edit_del)
+		error = answer_error("wait until its nodes have erased their copies", "it is being deleted");
+	else
+		error = c->edit(c, &v);
+	if (error || (obj && !memcmp(&v, volume_of(obj), sizeof(v))))
+		finish(c, error, false);
+	else if (c->edit == edit_move ? probe(c, &v, &v.next)
+				      : probe(c, &v, &v.owner) || probe(c, &v, &v.mirror))
+		return;
+	else if (field_true(c->args, "dry_run"))
+		finish(c, NULL, true);
+	else if (obj)
+		volume_submit(c->netd, obj, &v, on_written, c);
+	else
+		write_new(c, &v);
+}
+
+static void on_surveyed(void *arg, json_t *answers)
+{
+	struct command *c = arg;
+
+	c->survey = json_incref(answers);
+	proceed(c);
+}
+
+static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *edit)
+{
+	const char *name = field_text(args, "volume");
+	json_auto_t *request = json_pack("{sI}", "bytes", field_int(args, "bytes"));
+	struct command *c;
+
+	if (!app_name_usable(name)) {
+		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
+			 "invalid volume name");
+		return;
+	}
+	if (!member_require_level(n->member, r, LEVEL_0_3, "volumes"))
+		return;
+	c = must(malloc(sizeof(*c)));
+	*c = (struct command){n, r, json_incref(args), name, edit};
+	if (edit == edit_create && !json_object_get(args, "nodes"))
+		datapath_ask(n->datapath, 0, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_surveyed, c);
+	else
+		proceed(c);
+}
+
+static void ctl_create(void *arg, struct ctl_request *r, json_t *args)
+{
+	begin(arg, r, args, edit_create);
+}
+
+static void ctl_grow(void *arg, struct ctl_request *r, json_t *args)
+{
+	begin(arg, r, args, edit_grow);
+}
+
+static void ctl_move(void *arg, struct ctl_request *r, json_t *args)
+{
+	begin(arg, r, args, edit_move);
+}
+
+static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
+{
+	begin(arg, r, args, edit_del);
+}
+
+/* ---- revert: only the node of the remaining copy knows whether that copy is complete ---- */
+
+struct revert {
+	struct peer_call *call;
+	json_t *result;
+};
+
+static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
+{
+	struct volume_facts f;
+	const struct volume_local *l = volume_local(v, &f);
+	const struct volume_copy *own = l ? volume_copy_on(v, f.self) : NULL;
+
+	if (!own || l->activity != VOLUME_IDLE)
+		return answer_error("try again", "the copy on %s is not ready", member_self_name(n->member));
+	if (volume_copy_usable(n, own == &v->owner ? &v->mirror : &v->owner) || f.drbd.primary ||
+	    (v->phase == VOLUME_MIRRORED && f.drbd.disk == DRBD_UP_TO_DATE))
+		return answer_error(SEE_VOLUMES,
+				    "a current copy is available, so nothing has to be given up");
+	if (!own->bytes || f.drbd.disk < DRBD_OUTDATED || f.drbd.link == DRBD_SYNCING)
+		return answer_error("bring the other node back, or delete the volume and restore a backup",
+				    "the copy on %s is incomplete", member_self_name(n->member));
+	return NULL;
+}
+
+static void on_reverted(void *arg, const struct kddm_result *result)
+{
+	_free_ struct revert *revert = arg;
+	json_auto_t *done = revert->result;
+	const int err = kddm_result_error(result);
+
+	peer_call_answer(revert->call,
+			 err ? answer_error("try again", "%s", answer_why(err, NULL)) : json_incref(done));
+}
+
+static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
+	const uint32_t self = member_self(n->member);
+	json_t *answer = refuse_revert(n, volume_of(obj));
+	struct revert *revert;
+	struct volume_value v;
+
+	if (!answer) {
+		v = *volume_of(obj);
+		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
+				   member_self_name(n->member), "from",
+				   member_name(n->member, volume_other_node(&v, self)), "since",
+				   ctl_time(v.owner.node == self || v.phase == VOLUME_MIRRORED ? 0
+											       : v.since_ms));
+	}
+	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
+		peer_call_answer(call, answer);
+		return;
+	}
+	volume_give(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
+	v.mirror.bytes = 0; /* DRBD would take that copy for the newer one */
+	revert = must(malloc(sizeof(*revert)));
+	*revert = (struct revert){call, answer};
+	volume_submit(n, obj, &v, on_reverted, revert);
+}
+
+static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+
+	if (v && (volume_copy_usable(n, &v->owner) || volume_copy_usable(n, &v->mirror)))
+		ask_node(n, r, volume_copy_usable(n, &v->owner) ? v->owner.node : v->mirror.node, REVERT_OP,
+			 json_incref(args), ASK_MS);
+	else
+		ctl_fail(r, CTL_FAILED, SEE_VOLUMES, "no node that is up has a copy of volume %s",
+			 field_text(args, "volume"));
+}
+
+int volume_cmd_start(struct netd *n)
+{
+	ctl_register(n->ctl, "volume-create", CTL_ROOT | CTL_QUORUM, ctl_create, n);
+	ctl_register(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
+	ctl_register(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
+	ctl_register(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
+	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
+	return peer_handle(n->peers, REVERT_OP, peer_revert, n);
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Describes the volumes from the table alone, so that every node gives the same answer. */
+#include "volumes_int.h"
+
+#define LOW_SPACE_PERCENT 90
+
+enum condition { HEALTHY, CREATING, SYNCING, DEGRADED, UNAVAILABLE, DELETING };
+
+/* If one node of a pair has failed, the record leaves its phase at once, unless the other copy cannot be trusted. */
+static enum condition condition_of(struct netd *n, const struct volume_value *v)
+{
+	if (v->phase == VOLUME_DELETING)
+		return DELETING;
+	if (!volume_copy_usable(n, &v->owner))
+		return UNAVAILABLE;
+	if (!v->owner.bytes)
+		return CREATING;
+	if (v->mirror.node && !volume_copy_usable(n, &v->mirror))
+		return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED ? UNAVAILABLE : DEGRADED;
+	if (*v->owner.report.error || *v->mirror.report.error)
+		return DEGRADED;
+	return volume_is_complete(v) ? HEALTHY : SYNCING;
+}
+
+static const char *copy_state(struct netd *n, const struct volume_value *v, const struct volume_copy *c)
+{
+	if (!volume_copy_usable(n, c))
+		return member_alive(n->member, c->node) ? "failed" : "down";
+	if (!c->bytes)
+		return "creating";
+	if (c == &v->owner || v->phase == VOLUME_MIRRORED)
+		return "current";
+	return v->phase == VOLUME_SYNCING && volume_copy_usable(n, &v->owner) ? "syncing" : "stale";
+}
+
+static json_t *copy_json(struct netd *n, const char *name, const struct volume_value *v,
+			 const struct volume_copy *c)
+{
+	const char *state = copy_state(n, v, c);
+
+	if (!c->node)
+		return NULL;
+	return json_pack("{ss ss so? ss? so ss?}", "node", member_name(n->member, c->node), "state", state,
+			 "synced_percent",
+			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
+			 "device", *c->device ? c->device : NULL, "path",
+			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
+			 "error", *c->report.error ? c->report.error : NULL);
+}
+
+/* Returns the reason why the volume is not healthy, or NULL. */
+static json_t *problem_of(struct netd *n, const struct volume_value *v)
+{
+	const struct volume_copy *copies[] = {&v->owner, &v->mirror};
+
+	for (int i = 0; v->phase == VOLUME_DELETING && i < VOLUME_FORMER_MAX && v->former[i]; i++)
+		if (!member_alive(n->member, v->former[i]))
+			return json_sprintf("%s is down, and will erase its copy when it returns",
+					    member_name(n->member, v->former[i]));
+	for (int i = 0; i < 2 && copies[i]->node; i++) {
+		const char *node = member_name(n->member, copies[i]->node);
+
+		if (!member_alive(n->member, copies[i]->node))
+			return json_sprintf("%s is down", node);
+		if (*copies[i]->report.error)
+			return json_sprintf("%s: %s", node, copies[i]->report.error);
+	}
+	return NULL;
+}
+
+static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
+{
+	static const char *const words[] = {"healthy",	"creating",    "syncing",
+					    "degraded", "unavailable", "deleting"};
+	const struct volume_value *v = volume_of(obj);
+	const int used = v->owner.report.used_percent;
+	const int current = !strcmp(copy_state(n, v, &v->owner), "current") +
+			    !strcmp(copy_state(n, v, &v->mirror), "current");
+	char name[APP_NAME_MAX];
+
+	objects_name(obj, name);
+	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so?}", "volume", name, "state",
+			 words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
+			 used ? json_integer(used) : NULL, "app",
+			 volume_user_node(&n->sets, v) ? v->app : NULL, "owner",
+			 v->owner.node ? member_name(n->member, v->owner.node) : NULL, "wanted",
+			 v->owner.node ? v->copies : 0, "current", current, "copies",
+			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
+			 (int)v->number, "problem", problem_of(n, v));
+}
+
+json_t *volumes_json(struct netd *n)
+{
+	const struct kddm_object *obj;
+	json_t *rows = json_array();
+
+	kddm_for_each(n->sets.volumes, obj)
+	{
+		json_t *row = volume_json(n, obj);
+		size_t at = json_array_size(rows);
+
+		while (at && strcmp(field_text(json_array_get(rows, at - 1), "volume"),
+				    field_text(row, "volume")) > 0)
+			at--;
+		json_array_insert_new(rows, at, row);
+	}
+	return rows;
+}
+
+static void add_problem(json_t *list, const char *severity, json_t *text, const char *remedy)
+{
+	json_array_append_new(list, json_pack("{ss so ss}", "severity", severity, "problem", text, "remedy",
+					      remedy));
+}
+
+void volumes_problems(struct netd *n, json_t *list)
+{
+	json_auto_t *rows = volumes_json(n);
+	json_t *row;
+	size_t i;
+
+	json_array_foreach(rows, i, row)
+	{
+		const char *name = field_text(row, "volume"), *why = field_text(row, "problem");
+
+		if (field_equals(row, "state", "unavailable"))
+			add_problem(list, "error", json_sprintf("volume %s is unavailable: %s", name, why),
+				    "repair that node; if its copy is lost for good, see `netctl volume "
+				    "revert --help`");
+		else if (field_equals(row, "state", "degraded"))
+			add_problem(list, "warning", json_sprintf("volume %s is degraded: %s", name, why),
+				    "repair that node, or put the copy elsewhere with `netctl volume move`");
+		else if (field_int(row, "current") < field_int(row, "wanted"))
+			add_problem(list, "warning",
+				    json_sprintf("volume %s has a copy that is not yet current", name),
+				    "`netctl volumes` shows the progress");
+		if (field_int(row, "used_percent") >= LOW_SPACE_PERCENT)
+			add_problem(list, "warning",
+				    json_sprintf("volume %s is %d %% full", name,
+						 (int)field_int(row, "used_percent")),
+				    "enlarge it with `netctl volume grow`");
+	}
+}
+
+bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.volumes, obj)
+	{
+		if (!node || volume_of(obj)->owner.node != node ||
+		    condition_of(n, volume_of(obj)) == DELETING ||
+		    (volume_of(obj)->phase == VOLUME_MIRRORED && condition_of(n, volume_of(obj)) == HEALTHY))
+			continue;
+		ctl_fail(r, CTL_FAILED,
+			 "move the copy with `netctl volume move`, or use --force to give it up",
+			 "%s has the only current copy of volume %.*s", member_name(n->member, node),
+			 (int)obj->key_len, (const char *)obj->key);
+		return true;
+	}
+	return false;
+}
+
+static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
+{
+	ctl_ok(r, volumes_json(arg));
+}
+
+void volume_report_start(struct netd *n)
+{
+	ctl_register(n->ctl, "volumes", CTL_MEMBER | CTL_OFTEN, ctl_volumes, n);
+}

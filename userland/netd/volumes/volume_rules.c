@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "volume_rules.h"
+
+#include <string.h>
+
+static bool is_paired(const struct volume_value *v)
+{
+	return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED;
+}
+
+static bool is_up_to_date(const struct volume_facts *f)
+{
+	return f->drbd.disk == DRBD_UP_TO_DATE;
+}
+
+static bool is_linked(const struct volume_facts *f)
+{
+	return f->drbd.link >= DRBD_SYNCING;
+}
+
+bool volume_is_former(const struct volume_value *v, uint32_t node)
+{
+	for (int i = 0; i < VOLUME_FORMER_MAX; i++)
+		if (v->former[i] == node)
+			return true;
+	return false;
+}
+
+bool volume_is_complete(const struct volume_value *v)
+{
+	if (v->next.node || v->yields || v->owner.bytes != v->bytes || v->owner.report.failed)
+		return false;
+	return v->copies == 1 ? v->phase == VOLUME_ALONE && !v->mirror.node : v->phase == VOLUME_MIRRORED;
+}
+
+bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f)
+{
+	return v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) && !f->drbd.held;
+}
+
+bool volume_is_split(const struct volume_value *v, const struct volume_facts *f)
+{
+	return v->phase == VOLUME_MIRRORED && v->mirror.node == f->self && f->drbd.primary &&
+	       is_up_to_date(f);
+}
+
+bool volume_may_return(const struct volume_value *v, const struct volume_facts *f)
+{
+	return v->phase == VOLUME_HANDOVER && v->mirror.node == f->self && f->drbd.primary &&
+	       is_up_to_date(f);
+}
+
+/* ---- the next step ---- */
+
+static enum volume_step once_isolated(const struct volume_facts *f, enum volume_step step)
+{
+	return f->isolated ? step : VOLUME_ISOLATE;
+}
+
+static enum volume_step once_detached(const struct volume_facts *f, enum volume_step step)
+{
+	return f->drbd.primary ? VOLUME_EVICT : f->drbd.disk != DRBD_ABSENT ? VOLUME_DETACH : step;
+}
+
+/* An application has started on the mirror's node, or the owner's copy is to be moved away. */
+static bool mirror_should_own(const struct volume_value *v, const struct volume_facts *f)
+{
+	return v->mirror.node && (f->user ? f->user == v->mirror.node : v->yields);
+}
+
+/* A volume with one copy has a mirror only while that copy changes its node. */
+static uint32_t wanted_mirror(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (f->target)
+		return f->target;
+	if (mirror_should_own(v, f))
+		return v->mirror.node;
+	return v->next.node ?: v->copies > 1 ? v->mirror.node : 0;
+}
+
+static enum volume_step owner_alone(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (!f->drbd.primary)
+		return VOLUME_PROMOTE;
+	if (f->drbd.held)
+		return VOLUME_RESUME;
+	if (v->owner.bytes < v->bytes)
+		return VOLUME_GROW;
+	if (wanted_mirror(v, f) != v->mirror.node)
+		return VOLUME_REPLACE;
+	if (!f->other_up || v->mirror.bytes != v->bytes || v->mirror.report.failed)
+		return VOLUME_WAIT;
+	return f->refused ? VOLUME_RECREATE : VOLUME_PAIR;
+}
+
+static bool session_has_ended(const struct volume_facts *f)
+{
+	if (!f->other_up || f->isolated || f->drbd.held)
+		return true;
+	if (is_linked(f))
+		return f->drbd.peer_disk == DRBD_DISKLESS;
+	return f->overdue || f->drbd.link == DRBD_STANDALONE;
+}
+
+static enum volume_step owner_paired(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (session_has_ended(f))
+		return once_isolated(f, is_up_to_date(f) ? VOLUME_GO_ALONE
+					: f->other_up	 ? VOLUME_PAIR
+							 : VOLUME_WAIT);
+	if (!is_up_to_date(f))
+		return VOLUME_WAIT;
+	/* The demotion proves that the file system was unmounted, with all its data written to both copies. */
+	if (v->phase == VOLUME_MIRRORED && mirror_should_own(v, f))
+		return f->drbd.primary && !f->mounted ? VOLUME_DEMOTE : VOLUME_WAIT;
+	if (!f->drbd.primary || v->owner.bytes < v->bytes || wanted_mirror(v, f) != v->mirror.node)
+		return VOLUME_ISOLATE;
+	if (v->phase == VOLUME_SYNCING && f->drbd.link == DRBD_CONNECTED &&
+	    f->drbd.peer_disk == DRBD_UP_TO_DATE)
+		return VOLUME_CONFIRM;
+	return VOLUME_WAIT;
+}
+
+static bool may_connect(const struct volume_value *v, const struct volume_facts *f)
+{
+	return is_paired(v) && f->offer && f->offer == v->session;
+}
+
+static enum volume_step owner_step(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (v->phase == VOLUME_HANDOVER)
+		return f->migration == VOLUME_ARRIVES ? VOLUME_WAIT : once_isolated(f, VOLUME_GO_ALONE);
+	if (v->phase == VOLUME_ALONE)
+		return once_isolated(f, owner_alone(v, f));
+	return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : owner_paired(v, f);
+}
+
+static enum volume_step mirror_step(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (v->phase == VOLUME_MIRRORED && is_up_to_date(f)) {
+		const bool released = f->isolated || f->drbd.primary ||
+				      (is_linked(f) && !f->drbd.peer_primary);
+
+		if (!f->other_up || v->owner.report.failed || (mirror_should_own(v, f) && released))
+			return once_isolated(f, VOLUME_GO_ALONE);
+		if (f->migration == VOLUME_ARRIVES)
+			return f->drbd.primary ? VOLUME_WAIT : VOLUME_SPLIT;
+	}
+	if (f->drbd.primary)
+		return VOLUME_EVICT;
+	if (is_paired(v))
+		return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : VOLUME_WAIT;
+	return once_isolated(f, v->mirror.bytes < v->bytes ? VOLUME_GROW
+				: f->refused		   ? VOLUME_RECREATE
+							   : VOLUME_WAIT);
+}
+
+enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f)
+{
+	const struct volume_copy *own = v ? volume_copy_on(v, f->self) : NULL;
+
+	/* A replaced copy is kept until its successor is current. */
+	if (!own)
+		return once_detached(f, v && volume_is_former(v, f->self) &&
+							(v->phase == VOLUME_DELETING || volume_is_complete(v))
+						? VOLUME_ERASE
+						: VOLUME_WAIT);
+	if (f->migration == VOLUME_LEAVES && f->drbd.primary &&
+	    v->phase == (own == &v->owner ? VOLUME_MIRRORED : VOLUME_HANDOVER))
+		return VOLUME_WAIT;
+	if (!own->bytes)
+		return once_detached(f, VOLUME_CREATE);
+	if (f->drbd.disk <= DRBD_DISKLESS)
+		return once_detached(f, VOLUME_ATTACH);
+	return own == &v->owner ? owner_step(v, f) : mirror_step(v, f);
+}
+
+/* ---- changes to the record ---- */
+
+void volume_give(struct volume_value *v, uint32_t node, enum volume_phase phase, uint64_t now_ms)
+{
+	const struct volume_copy previous = v->owner;
+
+	if (v->phase == VOLUME_MIRRORED)
+		v->since_ms = now_ms;
+	v->phase = phase;
+	if (previous.node == node)
+		return;
+	v->owner = v->mirror;
+	v->owner.report.used_percent = previous.report.used_percent;
+	v->mirror = previous;
+	if (!v->yields) /* the copy that was to be replaced is now the current one */
+		v->next = (struct volume_copy){0};
+	v->yields = false;
+}
+
+bool volume_forget(struct volume_value *v, uint32_t node)
+{
+	int kept = 0;
+
+	for (int i = 0; i < VOLUME_FORMER_MAX; i++)
+		if (v->former[i] != node)
+			v->former[kept++] = v->former[i];
+	memset(v->former + kept, 0, (size_t)(VOLUME_FORMER_MAX - kept) * sizeof(*v->former));
+	return kept < VOLUME_FORMER_MAX;
+}
+
+void volume_retire(struct volume_value *v, struct volume_copy *copy)
+{
+	if (copy->node) {
+		memmove(v->former + 1, v->former, sizeof(v->former) - sizeof(*v->former));
+		v->former[0] = (uint16_t)copy->node;
+	}
+	*copy = (struct volume_copy){0};
+}
+
+static void replace_mirror(struct volume_value *v, uint32_t node, uint64_t now_ms)
+{
+	volume_retire(v, &v->mirror);
+	volume_forget(v, node);
+	v->mirror = node == v->next.node ? v->next : (struct volume_copy){.node = node};
+	v->next = (struct volume_copy){0};
+	v->since_ms = now_ms;
+}
+
+bool volume_apply(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
+		  uint64_t now_ms)
+{
+	switch (step) {
+	case VOLUME_GO_ALONE:
+		volume_give(v, f->self, VOLUME_ALONE, now_ms);
+		return true;
+	case VOLUME_PAIR:
+		v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
+		v->session = f->offer;
+		return true;
+	case VOLUME_CONFIRM:
+		v->phase = VOLUME_MIRRORED;
+		return true;
+	case VOLUME_REPLACE:
+		replace_mirror(v, wanted_mirror(v, f), now_ms);
+		return true;
+	case VOLUME_RECREATE:
+		v->mirror.bytes = 0;
+		return true;
+	default:
+		return false;
+	}
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Prepares a connection between two copies. The owner sends fresh keys over netd's TLS connection, both nodes install
+ * them, and the owner then writes the session's ID to the record. ESP protects the packets, and DRBD's shared secret
+ * keeps out other users of the two nodes.
+ */
+#include <arpa/inet.h>
+#include <openssl/crypto.h>
+#include <sys/random.h>
+
+#include "userland/lib/kernel/ipsec.h"
+#include "userland/netd/peers/transport.h"
+#include "volumes_int.h"
+
+#define OFFER_OP "volume-offer"
+#define OFFER_MS 5000
+#define SPI_MIN	 0x100
+
+struct session_keys {
+	uint64_t id;
+	struct ipsec_key from_owner, from_mirror;
+	uint8_t secret[VOLUME_SECRET_SIZE / 2];
+};
+
+struct offer {
+	struct volume_local *local;
+	struct session_keys keys;
+};
+
+static void fill_random(void *buffer, size_t size)
+{
+	if (getentropy(buffer, size) < 0)
+		abort();
+}
+
+uint64_t volume_random_id(void)
+{
+	uint64_t id;
+
+	fill_random(&id, sizeof(id));
+	return id >> 1 | 1; /* positive in JSON */
+}
+
+/* ---- addresses ---- */
+
+/* `text` is IP:PORT or [IP]:PORT. The port is replaced. */
+static bool parse_address(const char *text, uint16_t port, union volume_address *out)
+{
+	char host[INET6_ADDRSTRLEN];
+
+	memset(out, 0, sizeof(*out));
+	out->in.sin_port = htons(port);
+	out->sa.sa_family = *text == '[' ? AF_INET6 : AF_INET;
+	if (*text == '[')
+		return sscanf(text, "[%45[^]]", host) == 1 &&
+		       inet_pton(AF_INET6, host, &out->in6.sin6_addr) == 1;
+	return sscanf(text, "%45[^:]", host) == 1 && inet_pton(AF_INET, host, &out->in.sin_addr) == 1;
+}
+
+static union volume_address node_address(struct netd *n, uint32_t node, uint16_t port)
+{
+	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	union volume_address a = {
+		.in6 = {.sin6_family = info->ipv4 ? AF_INET : AF_INET6, .sin6_port = htons(port)}};
+
+	if (info->ipv4)
+		a.in.sin_addr.s_addr = info->ipv4;
+	else
+		memcpy(&a.in6.sin6_addr, info->ipv6, sizeof(info->ipv6));
+	return a;
+}
+
+static const char *bulk_address(struct netd *n)
+{
+	static char text[TRANSPORT_ADDRESS_MAX];
+
+	return *n->conf.bulk_address && transport_tcp_address(n->conf.bulk_address, n->conf.port, text) == 0
+		       ? text
+		       : "";
+}
+
+static struct volume_ends choose_ends(const struct volume_local *l, uint32_t other, const char *other_bulk)
+{
+	struct netd *n = l->netd;
+	const uint16_t port = (uint16_t)l->number;
+	struct volume_ends ends;
+
+	if (parse_address(bulk_address(n), port, &ends.own) && parse_address(other_bulk, port, &ends.other) &&
+	    ends.own.sa.sa_family == ends.other.sa.sa_family)
+		return ends;
+	return (struct volume_ends){node_address(n, member_self(n->member), port),
+				    node_address(n, other, port)};
+}
+
+static void copy_host(uint8_t out[16], const union volume_address *a)
+{
+	if (a->sa.sa_family == AF_INET)
+		memcpy(out, &a->in.sin_addr, sizeof(a->in.sin_addr));
+	else
+		memcpy(out, &a->in6.sin6_addr, sizeof(a->in6.sin6_addr));
+}
+
+/* ---- keys ---- */
+
+/* `message` is from the other node. Returns NULL, or the reason for a failure. */
+static const char *install(struct volume_local *l, const struct volume_value *v,
+			   const struct session_keys *keys, json_t *message)
+{
+	const uint32_t self = member_self(l->netd->member);
+	const struct volume_ends ends =
+		choose_ends(l, volume_other_node(v, self), field_text(message, "bulk"));
+	struct ipsec_tunnel esp = {.family = ends.own.sa.sa_family,
+				   .out = v->owner.node == self ? keys->from_owner : keys->from_mirror,
+				   .in = v->owner.node == self ? keys->from_mirror : keys->from_owner};
+	static char why[128];
+	int err;
+
+	l->session.offer = 0;
+	if (ends.own.sa.sa_family != ends.other.sa.sa_family)
+		return "one node has an IPv4 and the other an IPv6 address; set bulk_address in netd.conf on "
+		       "both";
+	copy_host(esp.own, &ends.own);
+	copy_host(esp.other, &ends.other);
+	err = ipsec_port_open(&esp, (uint16_t)l->number);
+	explicit_bzero(&esp, sizeof(esp));
+	if (err) {
+		snprintf(why, sizeof(why), "%.63s cannot encrypt with ESP: %s",
+			 member_self_name(l->netd->member), strerror(-err));
+		return why;
+	}
+	l->session.offer = keys->id;
+	l->session.ends = ends;
+	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
+			      sizeof(keys->secret), '\0');
+	return NULL;
+}
+
+/* ---- the mirror's side ---- */
+
+static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
+	const struct volume_value *v = volume_of(obj);
+	struct session_keys keys;
+	struct volume_facts f;
+	struct volume_local *l = volume_local(v, &f);
+	const char *why = "malformed request";
+	size_t size = 0;
+
+	if (!l || l->activity != VOLUME_IDLE || obj->version != (uint64_t)field_int(request, "version") ||
+	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary ||
+	    volume_next_step(v, &f) != VOLUME_WAIT) {
+		peer_call_answer(call, json_pack("{sb}", "busy", true));
+		return;
+	}
+	if (OPENSSL_hexstr2buf_ex((uint8_t *)&keys, sizeof(keys), &size, field_text(request, "keys"), '\0') &&
+	    size == sizeof(keys))
+		why = install(l, v, &keys, request);
+	explicit_bzero(&keys, sizeof(keys));
+	peer_call_answer(call, why ? answer_error(NULL, "%s", why)
+				   : json_pack("{ss}", "bulk",
+					       *field_text(request, "bulk") ? bulk_address(n) : ""));
+}
+
+/* ---- the owner's side ---- */
+
+static void conclude(struct volume_local *l, const struct session_keys *keys, json_t *answer)
+{
+	const struct kddm_object *obj = volume_record(l);
+	struct volume_value v;
+	const char *why;
+
+	if (!field_string(answer, "bulk") || !obj || obj->version != l->version) {
+		volume_step_failed(l, field_string(answer, "error"));
+		return;
+	}
+	v = *volume_of(obj);
+	why = install(l, &v, keys, answer);
+	if (why) {
+		volume_step_failed(l, why);
+		return;
+	}
+	volume_apply(&v, VOLUME_PAIR, &(struct volume_facts){.offer = keys->id}, 0);
+	volume_propose(l, obj, &v);
+}
+
+static void on_answer(void *arg, int status, json_t *answer)
+{
+	_free_ struct offer *offer = arg;
+
+	if (offer->local->netd->apps)
+		conclude(offer->local, &offer->keys, answer);
+	explicit_bzero(offer, sizeof(*offer));
+}
+
+/* After a timeout, the next session uses the other network. */
+void volume_session_offer(struct volume_local *l, const struct volume_value *v)
+{
+	struct offer *offer = must(malloc(sizeof(*offer)));
+	char text[2 * sizeof(offer->keys) + 1];
+	json_auto_t *request = NULL;
+
+	offer->local = l;
+	fill_random(&offer->keys, sizeof(offer->keys));
+	offer->keys.id = volume_random_id();
+	offer->keys.from_owner.spi |= SPI_MIN;
+	offer->keys.from_mirror.spi |= SPI_MIN;
+	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
+	request = json_pack("{ss sI ss ss}", "volume", l->name, "version", (json_int_t)l->version, "keys",
+			    text, "bulk", l->session.timeouts % 2 ? "" : bulk_address(l->netd));
+	explicit_bzero(text, sizeof(text));
+	l->activity = VOLUME_PROPOSES;
+	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);
+}
+
+void volume_session_end(struct volume_local *l, const struct volume_facts *f)
+{
+	if (l->session.begun_ms && f->drbd.link == DRBD_STANDALONE)
+		l->session.refusals++;
+	else if (l->session.begun_ms && f->overdue)
+		l->session.timeouts++;
+	l->session.begun_ms = 0;
+}
+
+int volume_session_start(struct netd *n)
+{
+	return peer_handle(n->peers, OFFER_OP, peer_offer, n);
+}

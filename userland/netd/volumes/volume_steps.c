@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Carries out one step at a time for each copy. */
+#include <ctype.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "userland/netd/host/spawn.h"
+#include "volumes_int.h"
+
+#define MOMENT_MS     20
+#define MOMENT_MAX_MS 500
+#define RETRY_MS      1000
+#define RETRY_MAX_MS  30000
+#define REATTACH_MS   5000 /* leaves the mirror time to take over after an I/O error */
+
+/* ---- failures ---- */
+
+static void delay_step(struct volume_local *l, enum volume_step step, uint64_t first_ms, uint64_t max_ms)
+{
+	l->delay_ms = l->delayed_step == step ? MIN(MAX(2 * l->delay_ms, first_ms), max_ms) : first_ms;
+	l->delayed_step = step;
+	l->retry_ms = uv_now(l->netd->loop) + l->delay_ms;
+}
+
+static void set_error(struct volume_local *l, const char *why)
+{
+	if (*why && strncmp(l->report.error, why, sizeof(l->report.error) - 1) != 0)
+		log_err("volume %s: %s", l->name, why);
+	strncpy(l->report.error, why, sizeof(l->report.error) - 1); /* reports are compared as a whole */
+}
+
+static void clear_failure(struct volume_local *l)
+{
+	l->delayed_step = VOLUME_WAIT;
+	l->report.failed = false;
+	set_error(l, "");
+}
+
+void volume_step_failed(struct volume_local *l, const char *why)
+{
+	if (why)
+		set_error(l, why);
+	delay_step(l, l->step, why ? RETRY_MS : MOMENT_MS, why ? RETRY_MAX_MS : MOMENT_MAX_MS);
+	l->activity = VOLUME_IDLE;
+	volumes_wake(0);
+}
+
+const char *volume_failure(const struct spawn_result *result)
+{
+	static char text[sizeof(((struct volume_report *)NULL)->error)];
+
+	if (*result->output)
+		snprintf(text, sizeof(text), "%.*s", (int)strcspn(result->output, "\n"), result->output);
+	else
+		snprintf(text, sizeof(text), "ssi-volume %s", result->failure);
+	for (char *c = text; *c; c++) /* a file name need not be valid UTF-8 */
+		*c = isprint((unsigned char)*c) ? *c : '?';
+	return text;
+}
+
+/* ---- changes to the record ---- */
+
+void volume_submit(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
+		   kddm_done_fn *done, void *arg)
+{
+	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
+
+	volume_put(b, &n->sets, obj, v);
+	kddm_submit(b, done, arg);
+}
+
+/* The outcome does not matter, because the next step depends only on the record as it is then. */
+static void on_proposed(void *arg, const struct kddm_result *result)
+{
+	struct volume_local *l = arg;
+
+	l->activity = VOLUME_IDLE;
+	l->reported_ms = uv_now(l->netd->loop);
+	volumes_wake(result->status ? MOMENT_MAX_MS : 0);
+}
+
+void volume_propose(struct volume_local *l, const struct kddm_object *obj, const struct volume_value *v)
+{
+	l->activity = VOLUME_PROPOSES;
+	volume_submit(l->netd, obj, v, on_proposed, l);
+}
+
+static void change_record(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+{
+	struct volume_value v = *volume_of(obj);
+	const bool takes_over = v.owner.node != f->self;
+
+	volume_apply(&v, l->step, f, (uint64_t)realtime_ms());
+	l->session.offer = 0;
+	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE)
+		l->session.refusals = l->session.timeouts = 0;
+	log_info("volume %s: %s %s", l->name,
+		 l->step == VOLUME_CONFIRM    ? "the mirror is current on"
+		 : l->step != VOLUME_GO_ALONE ? "the new mirror is on"
+		 : takes_over		      ? "taking over from"
+					      : "continuing without",
+		 member_name(l->netd->member, v.mirror.node));
+	volume_propose(l, obj, &v);
+}
+
+/* ---- steps of ssi-volume ---- */
+
+int volume_lock(uint32_t number)
+{
+	_close_ int fd = -1;
+
+	mkdir(VOLUME_RUN_DIR, 0700);
+	fd = open(volume_run_file(number, "order").path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : take_fd(fd);
+}
+
+/* If the record has changed during the step, the step is repeated with the new record. */
+static void record_result(struct volume_local *l)
+{
+	const struct kddm_object *obj = volume_record(l);
+	const uint32_t self = member_self(l->netd->member);
+	struct volume_value v;
+
+	if (!obj || obj->version != l->version)
+		return;
+	v = *volume_of(obj);
+	if (l->step == VOLUME_ERASE)
+		volume_forget(&v, self);
+	else
+		(v.owner.node == self ? &v.owner : &v.mirror)->bytes = v.bytes;
+	volume_propose(l, obj, &v);
+}
+
+static void on_exited(void *arg, const struct spawn_result *result)
+{
+	struct volume_local *l = arg;
+	const bool provides = l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH;
+
+	if (!l->netd->apps)
+		return;
+	if (result->failure) {
+		l->report.failed |= provides ||
+				    (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK);
+		volume_step_failed(l, volume_failure(result));
+		return;
+	}
+	if (provides || (l->delayed_step == l->step && !l->report.failed))
+		clear_failure(l);
+	l->isolated |= l->step == VOLUME_ISOLATE || l->step == VOLUME_SPLIT;
+	l->activity = VOLUME_IDLE;
+	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
+		record_result(l);
+	volumes_wake(0);
+}
+
+static struct volume_order order_of(const struct volume_local *l, const struct volume_value *v, uint32_t self)
+{
+	const struct volume_copy *own = v ? volume_copy_on(v, self) : NULL;
+	struct volume_order o = {.id = l->id, .step = l->step, .number = l->number, .ends = l->session.ends};
+
+	strcpy(o.name, l->name);
+	if (!own)
+		return o;
+	o.bytes = v->phase == VOLUME_ALONE || !own->bytes ? v->bytes
+							  : own->bytes; /* a copy grows only in that phase */
+	o.lease_ms = member_setting_uint(l->netd->member, "lease_ms");
+	o.owner = own == &v->owner;
+	o.stale = !o.owner && v->phase == VOLUME_ALONE;
+	strcpy(o.device, own->device);
+	strcpy(o.from, v->from);
+	strcpy(o.secret, l->session.secret);
+	return o;
+}
+
+static void run(struct volume_local *l, const struct volume_order *order)
+{
+	_close_ int fd = volume_lock(l->number);
+	const struct spawn child = {(char *[]){"ssi-volume", "--order", NULL}, .input_fd = fd,
+				    .output = SPAWN_CAPTURE, .done = on_exited, .arg = l};
+	char why[96];
+	int err = fd < 0					       ? fd
+		  : write(fd, order, sizeof(*order)) != sizeof(*order) ? -ENOSPC
+								       : spawn(l->netd->loop, &child, NULL);
+
+	l->activity = VOLUME_RUNS;
+	snprintf(why, sizeof(why), "cannot run ssi-volume: %s", strerror(-err));
+	if (err)
+		volume_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
+}
+
+static void prepare_run(struct volume_local *l, const struct volume_facts *f)
+{
+	if (f->drbd.disk == DRBD_DISKLESS && !l->report.failed) {
+		l->report.failed = true;
+		set_error(l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
+		delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
+	}
+	if (l->step == VOLUME_EVICT && f->mounted)
+		volume_kill_user(l, f);
+	if (l->step == VOLUME_ISOLATE)
+		volume_session_end(l, f);
+	else
+		l->session.offer = 0;
+	if (l->step == VOLUME_CONNECT)
+		l->session.begun_ms = l->session.linked_ms = uv_now(l->netd->loop);
+	if (l->step == VOLUME_CONNECT || l->step == VOLUME_ATTACH)
+		l->isolated = false;
+}
+
+bool volume_begin(struct volume_local *l, enum volume_step step, const struct volume_facts *f)
+{
+	const struct kddm_object *obj = volume_record(l);
+	const uint64_t now = uv_now(l->netd->loop);
+	struct volume_order order;
+
+	if (step == VOLUME_WAIT) {
+		if (f->drbd.disk != DRBD_DISKLESS)
+			clear_failure(l);
+		return false;
+	}
+	if (step == l->delayed_step && now < l->retry_ms) {
+		volumes_wake(l->retry_ms - now);
+		return false;
+	}
+	l->step = step;
+	l->version = obj ? obj->version : 0;
+	log_debug("volume %s: step %d", l->name, step);
+	if (step == VOLUME_PAIR) {
+		volume_session_offer(l, volume_of(obj));
+	} else if (step >= VOLUME_GO_ALONE) {
+		change_record(l, obj, f);
+	} else {
+		prepare_run(l, f);
+		order = order_of(l, volume_of(obj), f->self);
+		run(l, &order);
+	}
+	return true;
+}

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Collects the facts about this node's copies, and begins the steps that the rules demand. */
+#include <sys/stat.h>
+
+#include "userland/lib/kernel/genl.h"
+#include "userland/netd/host/beat.h"
+#include "volumes_int.h"
+
+#define CHECK_MS	  1000
+#define CONNECT_MS	  8000 /* in addition to one lease */
+#define PROGRESS_MS	  2000
+#define REFUSALS_MAX	  3
+#define TIMEOUTS_REPORTED 2 /* the bulk network and the cluster's network have both been tried */
+
+static struct {
+	struct netd *netd; /* NULL after volumes_stop() */
+	struct volume_local *locals[VOLUMES_MAX];
+	bool any_local;
+	uv_timer_t timer;
+	struct beat beat;
+	struct genl *events;
+	uv_poll_t poll;
+} volumes;
+
+/* ---- facts ---- */
+
+/* Returns the ID of the volume for which the DRBD minor is configured, or 0. */
+static uint64_t configured_id(uint32_t number)
+{
+	char text[24] = "";
+
+	readlink(volume_run_file(number, "id").path, text, sizeof(text) - 1);
+	return strtoull(text, NULL, 16);
+}
+
+const struct kddm_object *volume_record(const struct volume_local *l)
+{
+	const struct kddm_object *obj = volume_find(&l->netd->sets, l->name);
+
+	return obj && volume_of(obj)->id == l->id && member_self(l->netd->member) ? obj : NULL;
+}
+
+bool volume_move(struct netd *n, const struct volume_value *v, struct move_value *m)
+{
+	return v && volume_user_node(&n->sets, v) && objects_move(&n->sets, v->app, m, NULL);
+}
+
+static void add_migration(const struct volume_local *l, const struct volume_value *v, struct volume_facts *f)
+{
+	const enum supervisor_state state =
+		supervisor_state(supervisors_find(apps_supervisors(l->netd->apps), v->app));
+	struct move_value m;
+
+	if (!volume_move(l->netd, v, &m) || m.step == MOVE_ABORTED)
+		return;
+	if (m.src == f->self && m.step == MOVE_PREPARED)
+		f->target = m.dst;
+	if (m.src == f->self && (m.step > MOVE_PREPARED || state == SUPERVISOR_FROZEN))
+		f->migration = VOLUME_LEAVES;
+	if (m.dst == f->self && (m.step > MOVE_PREPARED || l->arrival == m.id) &&
+	    !volume_app_runs(l->netd, v->app))
+		f->migration = VOLUME_ARRIVES;
+}
+
+static struct volume_facts facts_of(struct volume_local *l, const struct volume_value *v,
+				    const struct drbd_state *drbd)
+{
+	struct netd *n = l->netd;
+	struct volume_facts f = {.self = member_self(n->member), .offer = l->session.offer};
+
+	if (configured_id(l->number)) {
+		f.drbd = *drbd;
+		f.drbd.disk = drbd->disk == DRBD_ABSENT || l->report.failed ? DRBD_DISKLESS : drbd->disk;
+	}
+	if (f.drbd.link >= DRBD_SYNCING) {
+		l->session.linked_ms = uv_now(n->loop);
+		l->session.begun_ms = l->session.timeouts = l->session.refusals = 0;
+	}
+	f.isolated = l->isolated && f.drbd.link == DRBD_STANDALONE;
+	f.mounted = f.drbd.primary && drbd_is_mounted(l->number);
+	f.overdue = uv_now(n->loop) - l->session.linked_ms >
+		    CONNECT_MS + member_setting_uint(n->member, "lease_ms");
+	f.refused = l->session.refusals >= REFUSALS_MAX;
+	if (v) {
+		f.user = volume_user_node(&n->sets, v);
+		f.other_up = member_alive(n->member, volume_other_node(v, f.self));
+		add_migration(l, v, &f);
+	}
+	return f;
+}
+
+/* A join replays the history of the tables. */
+static bool tables_are_current(struct netd *n)
+{
+	return n && apps_settled(n) && member_status(n->member) >= MEMBER_LIVE;
+}
+
+struct volume_local *volume_local(const struct volume_value *v, struct volume_facts *f)
+{
+	struct volume_local *l =
+		v && tables_are_current(volumes.netd) ? volumes.locals[v->number - VOLUME_FIRST] : NULL;
+	struct drbd_state drbd;
+
+	if (!l || l->id != v->id || drbd_state_read(l->number, 1, &drbd) < 0)
+		return NULL;
+	*f = facts_of(l, v, &drbd);
+	return l;
+}
+
+/* ---- this node's copies ---- */
+
+static struct volume_local *reset_local(struct netd *n, uint32_t number, uint64_t id)
+{
+	struct volume_local **l = &volumes.locals[number - VOLUME_FIRST];
+
+	*l = *l ?: must(malloc(sizeof(**l)));
+	**l = (struct volume_local){
+		.netd = n, .number = number, .id = id, .session.linked_ms = uv_now(n->loop)};
+	volumes.any_local = true;
+	return *l;
+}
+
+/* The device of an earlier volume with the same number is removed first. */
+static void add_local(struct netd *n, const struct kddm_object *obj)
+{
+	const struct volume_value *v = volume_of(obj);
+	struct volume_local *l = volumes.locals[v->number - VOLUME_FIRST];
+	const uint32_t self = member_self(n->member);
+
+	if ((volume_copy_on(v, self) || volume_is_former(v, self)) &&
+	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !configured_id(v->number))))
+		l = reset_local(n, v->number, v->id);
+	if (l && l->id == v->id)
+		objects_name(obj, l->name);
+}
+
+static void check_predecessor(struct volume_local *l)
+{
+	_close_ int lock = volume_lock(l->number);
+
+	if (lock >= 0)
+		l->activity = VOLUME_IDLE;
+}
+
+/* Progress is published only for a long resynchronization, and at intervals. */
+static bool publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+{
+	struct volume_value v = *volume_of(obj);
+	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
+	struct volume_report report = l->report;
+	const uint64_t now = uv_now(l->netd->loop);
+
+	report.used_percent = own == &v.owner ? report.used_percent ?: own->report.used_percent : 0;
+	if (own == &v.owner && f->drbd.link == DRBD_SYNCING && f->drbd.unsynced_bytes <= v.bytes)
+		report.synced_percent =
+			now - l->reported_ms < PROGRESS_MS
+				? own->report.synced_percent
+				: (uint8_t)((v.bytes - f->drbd.unsynced_bytes) * 100 / v.bytes);
+	if (!*report.error && own == &v.owner && f->other_up && l->session.timeouts >= TIMEOUTS_REPORTED)
+		snprintf(report.error, sizeof(report.error),
+			 "the mirror is unreachable; allow ESP and TCP port %u between the nodes", v.number);
+	if (!memcmp(&own->report, &report, sizeof(report)))
+		return false;
+	own->report = report;
+	volume_propose(l, obj, &v);
+	return true;
+}
+
+static void examine(struct volume_local *l, const struct drbd_state *drbd)
+{
+	const struct kddm_object *obj = volume_record(l);
+	const struct volume_value *v = volume_of(obj);
+	const struct volume_facts f = facts_of(l, v, drbd);
+	const enum volume_step step = volume_next_step(v, &f);
+
+	if (volume_begin(l, step, &f) || !v || !volume_copy_on(v, f.self) || f.migration ||
+	    publish(l, obj, &f))
+		return;
+	if (v->owner.node != f.self) {
+		l->report.used_percent = 0;
+	} else if (!f.target) {
+		volume_measure(l, v);
+		volume_repair(l, v);
+	}
+}
+
+/* ---- triggers ---- */
+
+static void on_drbd_event(uv_poll_t *poll, int status, int events)
+{
+	while (recv(genl_fd(volumes.events), &(char){0}, 1, MSG_DONTWAIT) >= 0 || errno == ENOBUFS)
+		;
+	if (status < 0) /* libuv stops polling after an overflow */
+		uv_poll_start(poll, UV_READABLE, on_drbd_event);
+	volumes_wake(0);
+}
+
+/* The events only shorten the time until a change is noticed. */
+static void watch_drbd(struct netd *n)
+{
+	if (volumes.events || access(DRBD_PROC, F_OK) < 0 || genl_open("drbd", 1, &volumes.events) < 0)
+		return;
+	genl_join(volumes.events);
+	uv_poll_init(n->loop, &volumes.poll, genl_fd(volumes.events));
+	uv_poll_start(&volumes.poll, UV_READABLE, on_drbd_event);
+	uv_unref((uv_handle_t *)&volumes.poll);
+}
+
+/* A node that has left the cluster removes its devices, but keeps the files. */
+static void examine_all(uv_timer_t *timer)
+{
+	static struct drbd_state states[VOLUMES_MAX];
+	struct netd *n = volumes.netd;
+	const struct kddm_object *obj;
+
+	if (!n)
+		return;
+	if (tables_are_current(n))
+		kddm_for_each(n->sets.volumes, obj) add_local(n, obj);
+	for (int i = 0; i < VOLUMES_MAX; i++)
+		if (volumes.locals[i] && volumes.locals[i]->activity == VOLUME_UNCHECKED)
+			check_predecessor(volumes.locals[i]);
+	volume_waiters_check(n);
+	if (!volumes.any_local || (!tables_are_current(n) && member_status(n->member) != MEMBER_IDLE))
+		return;
+	watch_drbd(n);
+	if (drbd_state_read(VOLUME_FIRST, VOLUMES_MAX, states) < 0)
+		return;
+	for (int i = 0; i < VOLUMES_MAX; i++)
+		if (volumes.locals[i] && volumes.locals[i]->activity == VOLUME_IDLE)
+			examine(volumes.locals[i], &states[i]);
+}
+
+void volumes_wake(uint64_t ms)
+{
+	if (volumes.netd &&
+	    (!uv_is_active((uv_handle_t *)&volumes.timer) || ms < uv_timer_get_due_in(&volumes.timer)))
+		uv_timer_start(&volumes.timer, examine_all, ms, 0);
+}
+
+static void on_change(void *arg)
+{
+	if (volumes.any_local || kddm_count(((struct netd *)arg)->sets.volumes))
+		volumes_wake(0);
+}
+
+static void on_object(void *arg, const struct kddm_object *obj)
+{
+	on_change(arg);
+}
+
+static void on_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	on_change(arg);
+}
+
+static void on_beat(void *arg)
+{
+	if (tables_are_current(arg))
+		volume_forget_left_nodes(arg);
+	on_change(arg);
+}
+
+int volumes_start(struct netd *n)
+{
+	static const struct kddm_linker linker = {on_object, on_update, on_object, on_change};
+	struct kddm_set *sets[] = {n->sets.volumes, n->sets.apps, n->sets.moves,
+				   kddm_set_by_id(n->kddm, NODES_TYPE_ID)};
+	int err = 0;
+
+	volumes.netd = n;
+	uv_timer_init(n->loop, &volumes.timer);
+	uv_unref((uv_handle_t *)&volumes.timer);
+	volumes.beat = (struct beat){.every_ms = CHECK_MS, .due = on_beat, .arg = n};
+	beat_start(&volumes.beat);
+	if (access(VOLUME_RUN_DIR, F_OK) == 0)
+		for (uint32_t number = VOLUME_FIRST; number < VOLUME_FIRST + VOLUMES_MAX; number++)
+			if (configured_id(number))
+				reset_local(n, number, configured_id(number));
+	for (size_t i = 0; i < sizeof(sets) / sizeof(*sets); i++)
+		err = err ?: kddm_link(sets[i], &linker, n);
+	volume_report_start(n);
+	return err ?: volume_session_start(n) ?: volume_place_start(n) ?: volume_cmd_start(n);
+}
+
+void volumes_stop(void)
+{
+	beat_stop(&volumes.beat);
+	volumes.netd = NULL;
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Volumes, as seen by the other subsystems. A function that takes `app` looks at the supervisor on this node, and does
+ * nothing for an application without a volume.
+ */
+#ifndef SSI_VOLUMES_H
+#define SSI_VOLUMES_H
+
+#include <jansson.h>
+
+#include "userland/netd/sets/volume_table.h"
+
+struct ctl_request;
+struct netd;
+
+int volumes_start(struct netd *n);
+void volumes_stop(void);
+
+/* ---- starts and migrations ---- */
+
+/* Return the name of the application's volume and its mount point, or NULL. */
+const char *volumes_name(struct netd *n, const char *app);
+const char *volumes_place(struct netd *n, const char *app);
+
+enum volume_need {
+	VOLUME_TO_START,   /* claimed, writable on this node, and not mounted */
+	VOLUME_TO_LEAVE,   /* mirrored on the target of the migration */
+	VOLUME_TO_RESTORE, /* writable on the target, although the source can still roll back */
+	VOLUME_TO_RESUME,  /* owned by the target */
+};
+/* `error` is NULL or a borrowed answer_error(). */
+typedef void volumes_ready_fn(void *arg, json_t *error);
+/* Returns false if there is nothing to wait for. Otherwise calls `done` later, unless netd shuts down. */
+bool volumes_await(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done, void *arg);
+
+/* These add the volume to the switchover of a migration, and to its reversal. They return 0 or -errno. */
+int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
+int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app);
+
+/* ---- placement ---- */
+
+#define VOLUME_PROBE_OP "volume-probe"
+#define VOLUME_PROBE_MS 30000
+/* The request asks whether a node has room for a copy. `device` and `from` may be "". */
+json_t *volumes_probe_request(const char *name, const struct volume_value *v, const char *device,
+			      const char *from);
+/* Returns true if an application that starts on `node` can get the volume. */
+bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t node);
+
+/* ---- reports ---- */
+
+/* Returns the rows of `netctl volumes`. */
+json_t *volumes_json(struct netd *n);
+void volumes_problems(struct netd *n, json_t *list);
+/* Fails the request and returns true if a volume depends on `node`. */
+bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
+
+#endif

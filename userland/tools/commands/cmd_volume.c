@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: GPL-2.0
+/* netctl volumes, and the commands that change a volume and wait for its copies. */
+#include <errno.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
+#include "userland/lib/util/units.h"
+#include "userland/tools/netctl.h"
+
+#define POLL_US	       200000
+#define PROGRESS_POLLS 10
+
+/* ---- the list ---- */
+
+static char *copies_text(json_t *row)
+{
+	char *text = NULL;
+	size_t size, i;
+	FILE *f = must(open_memstream(&text, &size));
+	json_t *copy;
+
+	json_array_foreach(json_object_get(row, "copies"), i, copy)
+	{
+		fprintf(f, "%s%s %s", i ? ", " : "", field_text(copy, "node"), field_text(copy, "state"));
+		if (field_int(copy, "synced_percent"))
+			fprintf(f, " %d%%", (int)field_int(copy, "synced_percent"));
+	}
+	fclose(f);
+	return text;
+}
+
+static char *used_text(json_t *row)
+{
+	char *text;
+
+	return field_int(row, "used_percent") &&
+			       asprintf(&text, "%d%%", (int)field_int(row, "used_percent")) > 0
+		       ? text
+		       : NULL;
+}
+
+static const struct table_column columns[] = {
+	{"VOLUME", "volume", TABLE_BOLD},
+	{"STATE", "state", TABLE_STATE},
+	{"SIZE", "bytes", TABLE_BYTES | TABLE_RIGHT},
+	{"USED", "used_percent", TABLE_RIGHT, used_text},
+	{"APP", "app"},
+	{"OWNER", "owner"},
+	{"COPIES", "copies", 0, copies_text},
+	{"PROBLEM", "problem", TABLE_HIDE},
+};
+
+static int run_volumes(struct netctl *c)
+{
+	return netctl_list(c, "volumes", NULL, columns, N_COLUMNS(columns),
+			   "no volumes; `netctl volume create` makes one");
+}
+
+/* ---- changes ---- */
+
+/* Steals `args`. */
+static int request(struct netctl *c, const char *cmd, json_t *args, json_t **result)
+{
+	json_object_set_new(args, "volume", json_string(c->arg[0]));
+	return netctl_request(c, cmd, args, NULL, result);
+}
+
+/* Replaces *row with the volume's current row, which is NULL if the volume does not exist. */
+static int read_row(struct netctl *c, json_t **row)
+{
+	json_auto_t *rows = NULL;
+	int r = netctl_request(c, "volumes", NULL, NULL, &rows);
+
+	json_decref(take_ptr(*row));
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (field_equals(json_array_get(rows, i), "volume", c->arg[0]))
+			*row = json_incref(json_array_get(rows, i));
+	return r;
+}
+
+/* A problem must last for a while, because it may be that of the copy that is being replaced. */
+static int await_copies(struct netctl *c, json_t **row)
+{
+	_free_ char *shown = NULL;
+	int r, troubled = 0;
+
+	for (int polls = 1; !(r = read_row(c, row)) && *row && !field_equals(*row, "state", "healthy");
+	     polls++) {
+		_free_ char *text = copies_text(*row);
+
+		troubled = field_string(*row, "problem") ? troubled + 1 : 0;
+		if (troubled > 2 * PROGRESS_POLLS)
+			break;
+		if (!c->json && polls % PROGRESS_POLLS == 0 && strcmp(text, shown ?: "") != 0) {
+			fprintf(stderr, "netctl: %s%s\n", text,
+				shown ? "" : " (this continues if you stop waiting)");
+			free(shown);
+			shown = take_ptr(text);
+		}
+		usleep(POLL_US);
+	}
+	return r;
+}
+
+/* A new volume whose first copy cannot be made is deleted, so that the command can be repeated. */
+static int report_problem(struct netctl *c, json_t *row)
+{
+	json_auto_t *result = NULL;
+	int r;
+
+	if (c->command != &cmd_volume_create ||
+	    !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
+		return print_error(EXIT_FAILED, "the cluster keeps trying; see `netctl volumes`",
+				   "volume %s is %s: %s", c->arg[0], field_text(row, "state"),
+				   field_text(row, "problem"));
+	r = print_error(EXIT_FAILED, NULL, "cannot create volume %s: %s", c->arg[0],
+			field_text(row, "problem"));
+	row = NULL;
+	if (request(c, "volume-del", json_object(), &result) == EXIT_OK)
+		await_copies(c, &row);
+	json_decref(row);
+	return r;
+}
+
+static int change(struct netctl *c, const char *cmd, json_t *args, const char *done)
+{
+	json_auto_t *result = NULL, *row = NULL;
+	int r = request(c, cmd, args, &result);
+	const bool changed = field_true(json_array_get(result, 0), "changed");
+	_free_ char *copies = NULL;
+
+	if (r || (changed && (r = await_copies(c, &row))))
+		return r;
+	if (field_string(row, "problem") && c->command != &cmd_volume_del)
+		return report_problem(c, row);
+	copies = copies_text(row);
+	if (netctl_json(c, result))
+		return EXIT_OK;
+	if (changed)
+		printf("volume %s %s%s%s\n", c->arg[0], done, row ? ": " : "",
+		       field_string(row, "problem") ?: copies);
+	else
+		puts("unchanged");
+	return EXIT_OK;
+}
+
+/* Returns NULL after printing an error. */
+static json_t *size_args(struct netctl *c)
+{
+	const char *size = netctl_option(c, "size");
+
+	if (size && units_bytes(size) > 0)
+		return json_pack("{sI}", "bytes", (json_int_t)units_bytes(size));
+	print_error(EXIT_USAGE, "give a size with its unit, such as --size 20G", "%s: the size is %s",
+		    c->command->name, size ? "not valid" : "missing");
+	return NULL;
+}
+
+static json_t *split_list(const char *text)
+{
+	_free_ char *copy = must(strdup(text));
+	json_t *list = json_array();
+
+	for (char *rest = copy; rest;)
+		json_array_append_new(list, json_string(strsep(&rest, ",")));
+	return list;
+}
+
+static int run_create(struct netctl *c)
+{
+	const char *from = netctl_option(c, "from"), *nodes = netctl_option(c, "nodes");
+	_free_ char *absolute = from && *from != '/' ? realpath(from, NULL) : NULL;
+	json_auto_t *args = size_args(c);
+
+	if (!args)
+		return EXIT_USAGE;
+	if (from && ((*from != '/' && !absolute) ||
+		     json_object_set_new(args, "from", json_string(absolute ?: from)) < 0))
+		return print_error(EXIT_USAGE, "name an existing directory in UTF-8",
+				   "--from %s: cannot use this path", from);
+	if (nodes)
+		json_object_set_new(args, "nodes", split_list(nodes));
+	json_object_set_new(args, "copies", json_integer(atoi(netctl_option(c, "copies") ?: "2")));
+	return change(c, "volume-create", json_incref(args), "was created");
+}
+
+static int run_grow(struct netctl *c)
+{
+	json_t *args = size_args(c);
+
+	return args ? change(c, "volume-grow", args, "has grown") : EXIT_USAGE;
+}
+
+static int run_move(struct netctl *c)
+{
+	return change(c, "volume-move", json_pack("{ss ss}", "from", c->arg[1], "to", c->arg[2]),
+		      "was moved");
+}
+
+/* ---- commands that destroy data ---- */
+
+static int confirm(struct netctl *c, const char *loss)
+{
+	char answer[80] = "";
+
+	if (netctl_option(c, "yes"))
+		return EXIT_OK;
+	if (c->json || !isatty(STDIN_FILENO))
+		return print_error(EXIT_FAILED, "add --yes to confirm", "volume %s: this gives up %s",
+				   c->arg[0], loss);
+	fprintf(stderr, "This gives up %s.\nType the name of the volume to confirm: ", loss);
+	if (fgets(answer, sizeof(answer), stdin) && !strcmp(strtok(answer, " \r\n") ?: "", c->arg[0]))
+		return EXIT_OK;
+	return print_error(EXIT_FAILED, NULL, "volume %s is unchanged", c->arg[0]);
+}
+
+static int run_del(struct netctl *c)
+{
+	json_auto_t *result = NULL;
+
+	return request(c, "volume-del", json_pack("{sb}", "dry_run", true), &result)
+		       ?: confirm(c, "all data in all copies") ?: change(c, "volume-del", json_object(), "was deleted");
+}
+
+static int run_revert(struct netctl *c)
+{
+	json_auto_t *plan = NULL, *result = NULL;
+	int r = request(c, "volume-revert", json_pack("{sb}", "dry_run", true), &plan);
+	json_t *row = json_array_get(plan, 0);
+	char age[32], loss[256];
+
+	if (r)
+		return r;
+	print_age(field_text(row, "since"), age, sizeof(age));
+	if (field_string(row, "since"))
+		snprintf(loss, sizeof(loss), "all changes since %s, %s ago, which only the copy on %s has",
+			 field_text(row, "since"), age, field_text(row, "from"));
+	else
+		snprintf(loss, sizeof(loss),
+			 "any writes from just before the failure that only the copy on %s has",
+			 field_text(row, "from"));
+	r = confirm(c, loss) ?: request(c, "volume-revert", json_object(), &result);
+	if (r == EXIT_OK && !netctl_json(c, result))
+		printf("volume %s now uses the copy on %s\ngiven up: %s\n", c->arg[0],
+		       field_text(row, "node"), loss);
+	return r;
+}
+
+#define NAME_ARG   {.value = "NAME", .kind = VALUE_VOLUME}
+#define YES_OPTION {.name = "yes", .help = "do not ask for confirmation"}
+
+const struct netctl_command cmd_volumes = {
+	.name = "volumes",
+	.summary = "list the volumes and the state of their copies",
+	.run = run_volumes,
+};
+
+const struct netctl_command cmd_volume_create = {
+	.name = "volume create",
+	.summary = "create a file system that is mirrored between two nodes",
+	.args = {NAME_ARG},
+	.options = {{"size", "SIZE", VALUE_TEXT, NULL, "the size, such as 20G (required)"},
+		    {"copies", "1|2", VALUE_CHOICE, "1|2", "the number of copies (default: 2)"},
+		    {"from", "DIR", VALUE_FILE, NULL, "copy this directory of the first node"},
+		    {"nodes", "LIST", VALUE_TEXT, NULL, "NODE or NODE:DEVICE for each copy"}},
+	.run = run_create,
+};
+
+const struct netctl_command cmd_volume_grow = {
+	.name = "volume grow",
+	.summary = "enlarge a volume, also while it is in use",
+	.args = {NAME_ARG},
+	.options = {{"size", "SIZE", VALUE_TEXT, NULL, "the new size (required)"}},
+	.run = run_grow,
+};
+
+const struct netctl_command cmd_volume_move = {
+	.name = "volume move",
+	.summary = "move one copy of a volume to another node",
+	.args = {NAME_ARG,
+		 {.value = "FROM", .kind = VALUE_NODE},
+		 {.value = "TO[:DEVICE]", .kind = VALUE_TEXT}},
+	.run = run_move,
+};
+
+const struct netctl_command cmd_volume_revert = {
+	.name = "volume revert",
+	.summary = "use a stale copy because the current one is lost",
+	.args = {NAME_ARG},
+	.options = {YES_OPTION},
+	.run = run_revert,
+};
+
+const struct netctl_command cmd_volume_del = {
+	.name = "volume del",
+	.summary = "delete a volume and all its data",
+	.args = {NAME_ARG},
+	.options = {YES_OPTION},
+	.run = run_del,
+};

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Sends DRBD 8.4's netlink requests. drbdsetup would show the shared secret in the process list, and would add four
+ * execs to the freeze of a migration. The kernel does not export the numbers of this interface in a header.
+ */
+#include <linux/genetlink.h>
+#include <sys/param.h>
+
+#include "userland/lib/kernel/genl.h"
+#include "volume.h"
+
+enum command {
+	NEW_MINOR = 5,
+	NEW_RESOURCE = 7,
+	CONNECT = 10,
+	DISCONNECT,
+	ATTACH,
+	RESIZE,
+	PRIMARY,
+	SECONDARY,
+	RESUME_IO = 24,
+	DOWN = 27
+};
+enum { NEST_CONTEXT = 2, NEST_DISK, NEST_NET = 5, NEST_ROLE, NEST_RESIZE, NEST_DISCONNECT = 12 };
+enum { CONTEXT_VOLUME = 1, CONTEXT_RESOURCE, CONTEXT_OWN, CONTEXT_OTHER };
+enum {
+	DISK_DATA = 1,
+	DISK_META,
+	DISK_META_INDEX,
+	DISK_SIZE,
+	DISK_ON_ERROR = 6,
+	DISK_FENCING,
+	DISK_SYNC_RATE,
+	DISK_SYNC_WINDOW = 13,
+	DISK_SYNC_MAX,
+	DISK_SYNC_MIN
+};
+enum {
+	NET_SECRET = 1,
+	NET_HMAC,
+	NET_VERIFY = 4,
+	NET_CHECKSUMS,
+	NET_PROTOCOL,
+	NET_CONNECT_S,
+	NET_TIMEOUT_DS,
+	NET_PING_S,
+	NET_PING_TIMEOUT_DS,
+	NET_BUFFERS = 14,
+	NET_DISCARD = 25,
+	NET_SOCKET_CHECK_DS = 34
+};
+enum { RESIZE_SECTORS = 1, RESIZE_FORCE };
+enum { FORCE = 1 }; /* in NEST_ROLE and NEST_DISCONNECT */
+enum { CODE_IN_USE = -12, CODE_FIRST_GOOD = 1, CODE_LAST_GOOD = 101, CODE_NO_RESOURCE = 158 };
+
+#define NO_MINOR	 UINT32_MAX
+#define META_EXTERNAL	 ((uint32_t)-2)
+#define ON_ERROR_DETACH	 2
+#define FENCING_HOLDS_IO 2 /* resource-and-stonith */
+#define PROTOCOL_C	 3
+#define CHECKSUM	 "blake2b-256"
+#define UNMOUNT_TRIES	 500
+#define UNMOUNT_STEP_US	 10000
+
+struct drbd_header {
+	uint32_t minor;
+	int32_t code;
+};
+
+static struct genl *drbd;
+
+static struct nlmsghdr *request(enum command command, uint32_t minor)
+{
+	int err = drbd ? 0 : genl_open("drbd", 1, &drbd);
+	struct drbd_header *header;
+	struct nlmsghdr *nlh;
+
+	if (err)
+		exit(-fail("cannot use DRBD: %s", strerror(-err)));
+	nlh = genl_message(drbd, command, 0);
+	header = mnl_nlmsg_put_extra_header(nlh, sizeof(*header));
+	header->minor = minor;
+	return nlh;
+}
+
+static int read_code(const struct nlmsghdr *nlh, void *code)
+{
+	*(int *)code = ((struct drbd_header *)mnl_nlmsg_get_payload_offset(nlh, GENL_HDRLEN))->code;
+	return MNL_CB_OK;
+}
+
+/* Returns DRBD's code, which is 0 if the request did not reach DRBD. */
+static int submit(struct nlmsghdr *nlh)
+{
+	int code = 0, err = genl_talk(drbd, nlh, read_code, &code);
+
+	if (err)
+		fail("a request to DRBD failed: %s", strerror(-err));
+	return err ? 0 : code;
+}
+
+static int check(int code, const char *what)
+{
+	if (code >= CODE_FIRST_GOOD && code <= CODE_LAST_GOOD)
+		return 0;
+	return fail("DRBD cannot %s (code %d; see `dmesg`)", what, code);
+}
+
+static void put_resource(struct nlmsghdr *nlh, unsigned int number)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), RESOURCE_PREFIX "%u", number);
+	mnl_attr_put_strz(nlh, CONTEXT_RESOURCE, name);
+}
+
+static void put_ends(struct nlmsghdr *nlh, const struct volume_ends *ends)
+{
+	const size_t size = ends->own.sa.sa_family == AF_INET ? sizeof(ends->own.in) : sizeof(ends->own.in6);
+
+	mnl_attr_put(nlh, CONTEXT_OWN, size, &ends->own);
+	mnl_attr_put(nlh, CONTEXT_OTHER, size, &ends->other);
+}
+
+static struct nlmsghdr *with_force(struct nlmsghdr *nlh, uint16_t type, bool force)
+{
+	struct nlattr *nest = mnl_attr_nest_start(nlh, type);
+
+	mnl_attr_put_u8(nlh, FORCE, force);
+	mnl_attr_nest_end(nlh, nest);
+	return nlh;
+}
+
+static int submit_for_resource(enum command command, unsigned int number)
+{
+	struct nlmsghdr *nlh = request(command, command == NEW_MINOR ? number : NO_MINOR);
+	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
+
+	put_resource(nlh, number);
+	if (command == NEW_MINOR)
+		mnl_attr_put_u32(nlh, CONTEXT_VOLUME, 0);
+	mnl_attr_nest_end(nlh, nest);
+	return submit(nlh);
+}
+
+struct volume_path drbd_device(unsigned int number)
+{
+	struct volume_path p;
+
+	snprintf(p.path, sizeof(p.path), "/dev/drbd%u", number);
+	return p;
+}
+
+int drbd_attach(unsigned int number, uint64_t bytes)
+{
+	struct nlmsghdr *nlh;
+	struct nlattr *nest;
+
+	if (check(submit_for_resource(NEW_RESOURCE, number), "create the resource") ||
+	    check(submit_for_resource(NEW_MINOR, number), "create the device"))
+		return -1;
+	nlh = request(ATTACH, number);
+	nest = mnl_attr_nest_start(nlh, NEST_DISK);
+	mnl_attr_put_strz(nlh, DISK_DATA, volume_run_file(number, "data").path);
+	mnl_attr_put_strz(nlh, DISK_META, volume_run_file(number, "meta").path);
+	mnl_attr_put_u32(nlh, DISK_META_INDEX, META_EXTERNAL);
+	mnl_attr_put_u64(nlh, DISK_SIZE, bytes >> 9);
+	mnl_attr_put_u32(nlh, DISK_ON_ERROR, ON_ERROR_DETACH);
+	mnl_attr_put_u32(nlh, DISK_FENCING, FENCING_HOLDS_IO);
+	/* DRBD's default of 250 KiB/s beside application I/O would leave a busy volume without a mirror for hours. */
+	mnl_attr_put_u32(nlh, DISK_SYNC_RATE, 100 << 10);
+	mnl_attr_put_u32(nlh, DISK_SYNC_MIN, 40 << 10);
+	mnl_attr_put_u32(nlh, DISK_SYNC_MAX, 1 << 20);
+	mnl_attr_put_u32(nlh, DISK_SYNC_WINDOW, (4 << 20) >> 9);
+	mnl_attr_nest_end(nlh, nest);
+	return check(submit(nlh), "attach the copy");
+}
+
+/* DRBD identifies a connection only by its addresses. */
+static int save_ends(const struct volume_order *o)
+{
+	_close_ int fd = open(volume_run_file(o->number, "ends").path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	const struct volume_ends ends = o->ends;
+
+	return write(fd, &ends, sizeof(ends)) == sizeof(ends)
+		       ? 0
+		       : fail("cannot write to " VOLUME_RUN_DIR ": %m");
+}
+
+/* netd disconnects when the other node is declared dead, so the timeouts matter only if just this link fails. */
+int drbd_connect(const struct volume_order *o)
+{
+	const uint32_t lease_ds = MIN(o->lease_ms / 100, 300);
+	struct nlmsghdr *nlh = request(CONNECT, NO_MINOR);
+	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
+
+	put_resource(nlh, o->number);
+	put_ends(nlh, &o->ends);
+	mnl_attr_nest_end(nlh, nest);
+	nest = mnl_attr_nest_start(nlh, NEST_NET);
+	mnl_attr_put_strz(nlh, NET_SECRET, o->secret);
+	mnl_attr_put_strz(nlh, NET_HMAC, "sha256");
+	mnl_attr_put_strz(nlh, NET_CHECKSUMS, CHECKSUM);
+	mnl_attr_put_strz(nlh, NET_VERIFY, CHECKSUM);
+	mnl_attr_put_u32(nlh, NET_PROTOCOL, PROTOCOL_C);
+	mnl_attr_put_u32(nlh, NET_CONNECT_S, 1);
+	mnl_attr_put_u32(nlh, NET_TIMEOUT_DS, MAX(2 * lease_ds, 60));
+	mnl_attr_put_u32(nlh, NET_PING_S, 2);
+	mnl_attr_put_u32(nlh, NET_PING_TIMEOUT_DS, lease_ds);
+	mnl_attr_put_u32(nlh, NET_SOCKET_CHECK_DS, 1);
+	mnl_attr_put_u32(nlh, NET_BUFFERS, 8192);
+	mnl_attr_put_u8(nlh, NET_DISCARD, !o->owner);
+	mnl_attr_nest_end(nlh, nest);
+	return save_ends(o) ?: check(submit(nlh), "connect");
+}
+
+/* An orderly disconnect would outdate the mirror, and would let the owner write without the cluster's consent. */
+int drbd_disconnect(unsigned int number)
+{
+	_close_ int fd = open(volume_run_file(number, "ends").path, O_RDONLY | O_CLOEXEC);
+	struct nlmsghdr *nlh = request(DISCONNECT, NO_MINOR);
+	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
+	struct drbd_state state;
+	struct volume_ends ends;
+
+	if (read(fd, &ends, sizeof(ends)) == sizeof(ends)) {
+		put_ends(nlh, &ends);
+		mnl_attr_nest_end(nlh, nest);
+		submit(with_force(nlh, NEST_DISCONNECT, true)); /* fails if DRBD has dropped the connection */
+	}
+	return drbd_state_read(number, 1, &state) || state.link != DRBD_STANDALONE
+		       ? fail("DRBD cannot disconnect")
+		       : 0;
+}
+
+int drbd_promote(unsigned int number, bool force)
+{
+	return check(submit(with_force(request(PRIMARY, number), NEST_ROLE, force)),
+		     "make the copy writable");
+}
+
+int drbd_demote(unsigned int number)
+{
+	for (int i = 0; i < UNMOUNT_TRIES; i++, usleep(UNMOUNT_STEP_US)) {
+		int code = drbd_is_mounted(number) ? CODE_IN_USE : submit(request(SECONDARY, number));
+
+		if (code != CODE_IN_USE)
+			return check(code, "release the copy");
+	}
+	return fail("a process still uses %s", drbd_device(number).path);
+}
+
+int drbd_resume(unsigned int number)
+{
+	return check(submit(request(RESUME_IO, number)), "resume I/O");
+}
+
+int drbd_resize(unsigned int number, uint64_t bytes)
+{
+	struct nlmsghdr *nlh = request(RESIZE, number);
+	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_RESIZE);
+
+	mnl_attr_put_u64(nlh, RESIZE_SECTORS, bytes >> 9);
+	mnl_attr_put_u8(nlh, RESIZE_FORCE, true);
+	mnl_attr_nest_end(nlh, nest);
+	return check(submit(nlh), "resize the device");
+}
+
+int drbd_down(unsigned int number)
+{
+	int code = submit_for_resource(DOWN, number);
+
+	return code == CODE_NO_RESOURCE ? 0 : check(code, "remove the device");
+}

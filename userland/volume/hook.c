@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * DRBD's usermode helper. The kernel has one helper for all resources, so the calls for the operator's own resources
+ * are passed on to the previous helper.
+ */
+#include <limits.h>
+#include <sys/param.h>
+
+#include "volume.h"
+
+#define PARAMETER      "/sys/module/drbd/parameters/usermode_helper"
+#define PREVIOUS       VOLUME_RUN_DIR "/helper"
+#define DEFAULT_HELPER "/sbin/drbdadm"
+#define PEER_IS_FENCED 4
+#define POLL_MAX_US    500000
+
+static int set_helper(const char *path)
+{
+	_close_ int fd = open(PARAMETER, O_WRONLY | O_CLOEXEC);
+
+	return fd < 0 || write(fd, path, strlen(path)) < 0 ? fail("cannot write to " PARAMETER ": %m") : 0;
+}
+
+static const char *previous_helper(void)
+{
+	static char path[PATH_MAX];
+
+	return readlink(PREVIOUS, path, sizeof(path) - 1) > 0 ? path : DEFAULT_HELPER;
+}
+
+int hook_install(void)
+{
+	_free_ char *self = realpath("/proc/self/exe", NULL);
+	_fclose_ FILE *f = fopen(PARAMETER, "re");
+	char current[128];
+
+	if (!self || !f || fscanf(f, "%127[^\n]", current) != 1)
+		return fail("cannot read " PARAMETER ": %m");
+	if (!strcmp(current, self))
+		return 0;
+	if (strcmp(basename(current), basename(self)) != 0 && replace_symlink(current, PREVIOUS))
+		return -1;
+	return set_helper(self);
+}
+
+void hook_uninstall(void)
+{
+	if (faccessat(AT_FDCWD, PREVIOUS, F_OK, AT_SYMLINK_NOFOLLOW) == 0 && access(PARAMETER, F_OK) == 0)
+		set_helper(previous_helper());
+	unlink(PREVIOUS);
+}
+
+/*
+ * DRBD asks whether the copy may be written without its peer. netd decides that, and then promotes the device or
+ * resumes its I/O. This function therefore only confirms a decision, and never releases held writes itself.
+ */
+static int fence_peer(unsigned int number)
+{
+	struct drbd_state state;
+
+	for (useconds_t us = 20000; drbd_state_read(number, 1, &state) == 0 && state.disk != DRBD_ABSENT;
+	     us = MIN(2 * us, POLL_MAX_US)) {
+		if (!state.held)
+			return PEER_IS_FENCED;
+		usleep(us);
+	}
+	return EXIT_FAILURE;
+}
+
+int hook_main(char **argv)
+{
+	unsigned int number;
+
+	if (sscanf(argv[2], RESOURCE_PREFIX "%u", &number) == 1)
+		return strcmp(argv[1], "fence-peer") ? EXIT_SUCCESS : fence_peer(number);
+	if (sscanf(argv[2], "minor-%u", &number) == 1 &&
+	    faccessat(AT_FDCWD, volume_run_file(number, "id").path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		return EXIT_SUCCESS;
+	argv[0] = (char *)previous_helper();
+	execv(*argv, argv);
+	return EXIT_SUCCESS; /* the kernel also ignores a helper that it cannot execute */
+}

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: GPL-2.0
+/* ssi-volume: carries out one step on this node's copy of a volume; see ssi-volume(8). */
+#include <sys/stat.h>
+
+#include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/kernel/ipsec.h"
+#include "userland/lib/util/version.h"
+#include "volume.h"
+
+static const char usage[] = "Usage: ssi-volume --check | --cleanup | --help | --version\n"
+			    "Manages this node's copies of volumes for netd. Use `netctl volume` instead.\n"
+			    "\n"
+			    "  --check    test whether this node can hold a copy\n"
+			    "  --cleanup  remove the DRBD devices of all volumes; the data is kept\n";
+
+static struct drbd_state state_of(unsigned int number)
+{
+	struct drbd_state state;
+	int err = drbd_state_read(number, 1, &state);
+
+	if (err)
+		exit(-fail("cannot read " DRBD_PROC ": %s", strerror(-err)));
+	return state;
+}
+
+static int load_module(void)
+{
+	_fclose_ FILE *f = NULL;
+	int major = 0;
+
+	if (access(DRBD_PROC, F_OK) < 0)
+		tool_status(WORDS("modprobe", "--use-blacklist", "drbd"));
+	f = fopen(DRBD_PROC, "re");
+	if (!f)
+		return fail("the kernel has no DRBD module");
+	if (fscanf(f, "version: %d", &major) != 1 || major != 8)
+		return fail("the DRBD module has version %d, but volumes need the kernel's own version 8.4",
+			    major);
+	return 0;
+}
+
+static int check_node(void)
+{
+	if (load_module())
+		return -1;
+	if (tool_status(WORDS("drbdmeta", "--version")) == 127)
+		return fail("drbd-utils is not installed");
+	return tool_status(WORDS("mkfs.ext4", "-V")) ? fail("e2fsprogs is not installed") : 0;
+}
+
+static int check_source(const char *dir)
+{
+	struct data_user user;
+	struct stat st;
+
+	if (!*dir)
+		return 0;
+	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
+		return fail("%s is not a directory", dir);
+	return data_user_find(dir, &user) ? fail("%s: %s; stop that process first", dir, user.reason) : 0;
+}
+
+static int probe(const struct volume_order *o)
+{
+	const int64_t room = check_node() || check_source(o->from) ? -1 : backing_room(o);
+
+	return room < 0 || printf("%lld\n", (long long)room) < 0 ? -1 : 0;
+}
+
+static int detach(unsigned int number)
+{
+	static const char *const files[] = {"data", "meta", "ends", "user", "id"};
+
+	if (access(DRBD_PROC, F_OK) == 0 && (drbd_disconnect(number) || drbd_down(number)))
+		return -1;
+	ipsec_port_close((uint16_t)number, false);
+	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
+		unlink(volume_run_file(number, files[i]).path);
+	return 0;
+}
+
+static int attach(const struct volume_order *o)
+{
+	int64_t bytes;
+	char id[24];
+
+	if (load_module() || hook_install())
+		return -1;
+	if (state_of(o->number).disk != DRBD_ABSENT)
+		return fail("another DRBD resource uses the minor %u", o->number);
+	ipsec_port_prepare((uint16_t)o->number);
+	snprintf(id, sizeof(id), "%llx", (unsigned long long)o->id);
+	bytes = backing_open(o);
+	if (bytes < 0 || replace_symlink(id, volume_run_file(o->number, "id").path) ||
+	    replace_symlink(drbd_device(o->number).path, volume_device_link(o->name).path) ||
+	    drbd_attach(o->number, (uint64_t)bytes)) {
+		detach(o->number);
+		return -1;
+	}
+	return 0;
+}
+
+/* The owner's flushes do not wait for the mirror's disk cache, so a mirror must flush before it is relied on. */
+static int isolate(unsigned int number)
+{
+	return drbd_disconnect(number)
+		       ?: !state_of(number).primary && backing_flush(number) ? -VOLUME_EXIT_DISK
+									     : 0;
+}
+
+static int split(unsigned int number)
+{
+	if (isolate(number))
+		return -1;
+	return state_of(number).disk == DRBD_UP_TO_DATE ? drbd_promote(number, false)
+							: fail("the copy is not current");
+}
+
+/* ext4 punches holes when it initializes the new inode tables, so the image is allocated again at the end. */
+static int grow(const struct volume_order *o)
+{
+	if (backing_grow(o) || drbd_resize(o->number, o->bytes))
+		return -1;
+	return o->owner ? filesystem_grow(drbd_device(o->number).path, o->bytes) ?: backing_grow(o) : 0;
+}
+
+static int evict(unsigned int number)
+{
+	return drbd_disconnect(number) ?: drbd_resume(number) ?: drbd_demote(number);
+}
+
+static int carry_out(const struct volume_order *o)
+{
+	switch (o->step) {
+	case VOLUME_PROBE:
+		return probe(o);
+	case VOLUME_CREATE:
+		return load_module() ?: backing_create(o);
+	case VOLUME_ATTACH:
+		return attach(o);
+	case VOLUME_CONNECT:
+		return drbd_connect(o);
+	case VOLUME_ISOLATE:
+		return isolate(o->number);
+	case VOLUME_PROMOTE: /* the record says that this copy is current, even if it is new to DRBD */
+		return drbd_promote(o->number, state_of(o->number).disk < DRBD_CONSISTENT);
+	case VOLUME_SPLIT:
+		return split(o->number);
+	case VOLUME_RESUME:
+		return drbd_resume(o->number);
+	case VOLUME_GROW:
+		return grow(o);
+	case VOLUME_DEMOTE:
+		return drbd_demote(o->number);
+	case VOLUME_EVICT:
+		return evict(o->number);
+	case VOLUME_DETACH:
+		return detach(o->number);
+	case VOLUME_ERASE:
+		unlink(volume_device_link(o->name).path);
+		return backing_erase(o);
+	default:
+		return fail("unknown step %u; restart netd", o->step);
+	}
+}
+
+/* A volume that is still mounted is left alone. */
+static int clean_up(void)
+{
+	int err = 0;
+
+	for (unsigned int number = VOLUME_FIRST; number < VOLUME_FIRST + VOLUMES_MAX; number++) {
+		struct stat st;
+
+		if (lstat(volume_run_file(number, "id").path, &st) == 0 &&
+		    ((state_of(number).primary && drbd_demote(number)) || detach(number)))
+			err = -1;
+		else if (unlink(volume_run_file(number, "order").path) == 0)
+			ipsec_port_close((uint16_t)number, true);
+	}
+	if (!err)
+		hook_uninstall();
+	return err;
+}
+
+int main(int argc, char **argv)
+{
+	const char *option = argc == 2 ? argv[1] : "";
+	struct volume_order order = {0};
+
+	if (argc == 3 && *argv[1] != '-')
+		return hook_main(argv);
+	umask(022);
+	if (!strcmp(option, "--order") && pread(STDIN_FILENO, &order, sizeof(order), 0) > 0)
+		return -carry_out(&order);
+	if (!strcmp(option, "--check"))
+		return -check_node();
+	if (!strcmp(option, "--cleanup"))
+		return -clean_up();
+	if (!strcmp(option, "--version"))
+		return puts("ssi-volume " SSI_VERSION) < 0;
+	if (!strcmp(option, "--help"))
+		return fputs(usage, stdout) < 0;
+	fputs(usage, stderr);
+	return 2;
+}

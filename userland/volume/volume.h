@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The parts of ssi-volume. Unless stated otherwise, a function returns 0, or -1 after it has printed the reason. */
+#ifndef SSI_VOLUME_H
+#define SSI_VOLUME_H
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "userland/lib/kernel/drbd_state.h"
+#include "userland/lib/proto/volume.h"
+#include "userland/lib/util/cleanup.h"
+
+#define RESOURCE_PREFIX "netssi-" /* the volume's number follows */
+#define FS_BLOCK	4096
+
+/* ---- tool.c ---- */
+
+/* Only the first failure is printed. */
+__attribute__((format(printf, 1, 2))) int fail(const char *fmt, ...);
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Returns the exit status, and prints nothing. */
+int tool_status(const char *const *argv);
+int tool_run(const char *const *argv);
+int replace_symlink(const char *target, const char *path);
+
+/* ---- drbd.c ---- */
+
+struct volume_path drbd_device(unsigned int number);
+int drbd_attach(unsigned int number, uint64_t bytes);
+int drbd_connect(const struct volume_order *o);
+int drbd_disconnect(unsigned int number);
+int drbd_promote(unsigned int number, bool force);
+/* Waits a few seconds for the file system to be unmounted. */
+int drbd_demote(unsigned int number);
+int drbd_resume(unsigned int number);
+int drbd_resize(unsigned int number, uint64_t bytes);
+int drbd_down(unsigned int number);
+
+/* ---- backing.c ---- */
+
+/* Returns the bytes that a new copy may have, or -1. */
+int64_t backing_room(const struct volume_order *o);
+int backing_create(const struct volume_order *o);
+/*
+ * Provides the devices NUMBER.data and NUMBER.meta, which vanish at the exit unless DRBD has opened them. Returns
+ * the size to attach, or -1.
+ */
+int64_t backing_open(const struct volume_order *o);
+int backing_flush(unsigned int number);
+int backing_grow(const struct volume_order *o);
+int backing_erase(const struct volume_order *o);
+
+/* ---- filesystem.c ---- */
+
+/* Returns true if the file system on `path` was made for this volume. */
+bool filesystem_belongs(const char *path, uint64_t id);
+int filesystem_make(const char *path, uint64_t id, uint64_t bytes);
+/* Creates the directory that applications see, as a copy of `from` unless that is "". */
+int filesystem_fill(const char *device, const char *from);
+int filesystem_grow(const char *device, uint64_t bytes);
+
+/* ---- hook.c ---- */
+
+int hook_install(void);
+void hook_uninstall(void);
+/* Returns the exit status. */
+int hook_main(char **argv);
+
+#endif

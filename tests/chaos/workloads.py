@@ -131,6 +131,19 @@ class Service(Workload):
             world.cluster.must_on(HOME, "netctl", "service", "del", self.name)
 
 
+class Mirrored(Service):
+    """Has a volume of the same name."""
+
+    def prepare(self, world):
+        super().prepare(world)
+        world.cluster.must_on(self.node, "netctl", "volume", "create", self.name, "--size", "16M")
+
+    def vacate(self, world, node):
+        super().vacate(world, node)
+        if node == HOME:
+            world.cluster.must_on(HOME, "netctl", "volume", "del", self.name, "--yes")
+
+
 class Container(Workload):
     volatile = True
 
@@ -192,4 +205,10 @@ WORKLOADS = [
              os.path.dirname(servers.FRONT_SOCKET)),
     Proxy("proxy", HOME, 1, ["nginx", "-e", "/share/proxy.log", "-c", REMOTE + "/nginx.conf"],
           relayed("proxy", 8080, {route: f"/{route}/direct" for route in ROUTES}), "/run/proxy"),
+]
+
+# These need DRBD, and thus guests.
+VOLUME_WORKLOADS = [
+    Mirrored("mirrored", "n2", 3, ["--volume", "mirrored:/var/lib/mirrored", "--", *REDIS, "--port", "6382", "--dir",
+                                   "/var/lib/mirrored", *DURABLE], [Clients("mirrored-kept", "counter", 6382, 0.15, True)]),
 ]

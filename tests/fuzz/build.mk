@@ -54,6 +54,7 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 $(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/streams.c,-ljansson)
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
+$(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c,)
 $(call fuzzer,queued_text,userland/lib/proto/queued_text.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c,)

@@ -5,8 +5,9 @@ ps -eo ppid=,pid=,comm= | awk -v self=$$ '$1 != self && $2 != self && $3 !~ /^kw
 find /sys/fs/cgroup/ssi.slice -mindepth 1 -type d -printf 'cgroup %P\n'
 awk '{ print "mount", $5 }' /proc/1/mountinfo
 find /run /tmp /var/tmp /var/lib/netssi/layers -mindepth 1 \
-	\( -path /run/systemd -o -path /run/udev -o -path /run/log \) -prune -o -printf 'file %p\n'
+	\( -path /run/systemd -o -path /run/udev -o -path /run/log -o -path /run/netssi/volumes \) -prune -o -printf 'file %p\n'
 find /srv -mindepth 1 -maxdepth 1 -printf 'file %p\n'
+[ ! -e /proc/drbd ] || find /var/lib/netssi-volumes /sys/block/ \( -name data -o -name 'drbd*' \) -printf 'volume %p\n'
 for daemon in netd ssi-streams; do
 	for pid in $(pgrep -x $daemon); do
 		find "/proc/$pid/fd" -mindepth 1 -printf "descriptor $daemon\n"

@@ -83,7 +83,7 @@ processor()
 	if [ "$ACCEL" = kvm ]; then
 		echo "-accel kvm -cpu host$lacks"
 	elif [ "$INSTRUCTIONS" ]; then
-		echo "-accel tcg,thread=single,tb-size=256 -cpu max,la57=off$lacks -icount shift=0,sleep=off"
+		echo "-accel tcg,thread=single,tb-size=256 -cpu max,la57=off$lacks -icount shift=0,sleep=$([ "$INSTRUCTIONS" = paced ] && echo on || echo off)"
 	else
 		echo "-accel tcg,thread=multi,tb-size=256 -cpu max,la57=off,-erms,-fsrm$lacks"
 	fi

@@ -1,0 +1,528 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Runs the real rules of volumes against a model of DRBD, through every order of steps, migrations and faults. A node
+ * may wrongly take the other for dead at any time, no application is fenced by its lease, and a proposal may be
+ * committed after its node has restarted. Both nodes always read the latest record.
+ */
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstring>
+#include <deque>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+extern "C" {
+#include "userland/netd/volumes/volume_rules.h"
+}
+
+namespace {
+enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES };
+enum App : uint8_t { ABSENT, RUNS, FROZEN, RESTORED };
+enum Offer : uint8_t { NO_OFFER, PROPOSED, RECORDED };
+enum Listening : uint8_t { DEAF, OLD_SECRET, NEW_SECRET };
+
+struct Record {
+	uint8_t phase, owner;
+};
+
+struct Node {
+	bool has;      /* every acknowledged commit */
+	bool cached;   /* some of them are lost in a power cut */
+	bool diverged; /* DRBD has begun a new data generation since the last resynchronization */
+	bool torn;     /* partly resynchronized */
+	uint8_t disk;
+	bool primary, held, isolated;
+	Listening listening;
+	Offer offer;
+	App app;
+	Record proposal; /* its phase is 0 if there is none */
+	bool pairs;
+};
+
+struct World {
+	Node node[2];
+	Record record;
+	bool linked;
+	uint8_t user; /* node number, or 0 */
+	uint8_t move, source;
+
+	std::string_view bytes() const
+	{
+		return {(const char *)this, sizeof(*this)};
+	}
+};
+
+volume_value value_of(const World &w)
+{
+	volume_value v = {.bytes = 1, .session = RECORDED, .phase = w.record.phase, .copies = 2};
+
+	v.owner = {.bytes = 1, .node = w.record.owner + 1u};
+	v.mirror = {.bytes = 1, .node = 2u - w.record.owner};
+	return v;
+}
+
+volume_facts facts_of(const World &w, int i)
+{
+	const Node &n = w.node[i], &peer = w.node[!i];
+	volume_facts f = {.self = i + 1u,
+			  .user = w.user,
+			  .offer = n.offer,
+			  .isolated = n.isolated,
+			  .mounted = n.app != ABSENT,
+			  .other_up = true};
+
+	f.drbd = {.disk = (drbd_disk)n.disk,
+		  .link = n.listening ? DRBD_CONNECTING : DRBD_STANDALONE,
+		  .primary = n.primary,
+		  .held = n.held};
+	if (w.linked) {
+		f.drbd.link = n.torn || peer.torn ? DRBD_SYNCING : DRBD_CONNECTED;
+		f.drbd.peer_disk = (drbd_disk)peer.disk;
+		f.drbd.peer_primary = peer.primary;
+	}
+	f.overdue = !w.linked &&
+		    !(n.listening == NEW_SECRET && (peer.listening == NEW_SECRET || peer.offer == RECORDED));
+	if (w.move)
+		f.migration = w.source == i ? VOLUME_LEAVES : n.app == RUNS ? VOLUME_STAYS : VOLUME_ARRIVES;
+	return f;
+}
+
+class Explorer {
+      public:
+	explicit Explorer(Defect defect) : defect(defect)
+	{
+	}
+
+	/* Returns the events that lead to a lost commit, or "". */
+	std::string explore()
+	{
+		World start = {.record = {VOLUME_ALONE, 0}};
+
+		start.node[0].has = start.node[1].torn = true;
+		add(start, "start", true);
+		for (at = 0; at < states.size(); at++)
+			for (i = 0; i < 2; i++) {
+				if (!commit(states[at].world))
+					return history(at);
+				expand(states[at].world);
+			}
+		return "";
+	}
+
+	/* Returns the events that lead to a state from which the cluster cannot recover by itself, or "". */
+	std::string find_stuck()
+	{
+		std::vector<bool> recovers(states.size());
+		std::vector<size_t> todo;
+
+		for (size_t s = 0; s < states.size(); s++)
+			if ((recovers[s] = is_healthy(states[s].world)))
+				todo.push_back(s);
+		for (size_t k = 0; k < todo.size(); k++)
+			for (size_t before : states[todo[k]].calm_predecessors)
+				if (!recovers[before]) {
+					recovers[before] = true;
+					todo.push_back(before);
+				}
+		for (size_t s = 0; s < states.size(); s++)
+			if (!recovers[s])
+				return history(s);
+		return "";
+	}
+
+	size_t size() const
+	{
+		return states.size();
+	}
+	bool has_seen(std::string_view event) const
+	{
+		return std::any_of(states.begin(), states.end(),
+				   [&](const State &s) { return event == s.event; });
+	}
+
+      private:
+	struct State {
+		World world;
+		size_t parent;
+		const char *event;
+		int node;
+		std::vector<uint32_t> calm_predecessors;
+	};
+
+	const Defect defect;
+	std::deque<State> states;
+	std::unordered_map<std::string_view, size_t> known;
+	size_t at = 0; /* the state that is being expanded ... */
+	int i = 0;     /* ... for this node */
+
+	static bool is_healthy(const World &w)
+	{
+		return w.record.phase == VOLUME_MIRRORED && w.linked && w.node[w.record.owner].app == RUNS &&
+		       w.node[0].disk == DRBD_UP_TO_DATE && w.node[1].disk == DRBD_UP_TO_DATE;
+	}
+
+	std::string history(size_t s) const
+	{
+		return s ? history(states[s].parent) + ", n" + std::to_string(states[s].node + 1) + " " +
+				       states[s].event
+			 : "start";
+	}
+
+	void add(const World &w, const char *event, bool is_fault = false)
+	{
+		auto found = known.find(w.bytes());
+
+		if (found == known.end()) {
+			states.push_back({w, at, event, i});
+			found = known.emplace(states.back().world.bytes(), states.size() - 1).first;
+		}
+		if (!is_fault)
+			states[found->second].calm_predecessors.push_back(at);
+	}
+
+	void expand(const World &w)
+	{
+		volume_facts f = facts_of(w, i);
+
+		step(w, f, false);
+		f.overdue = true;
+		step(w, f, true);
+		f.other_up = false;
+		step(w, f, true);
+		commit_proposal(w);
+		handshake(w);
+		resynchronize(w);
+		start_or_stop(w);
+		migrate(w);
+		end_migration(w);
+		cut_link(w);
+		break_disk(w);
+		restart(w);
+	}
+
+	/* ---- DRBD ---- */
+
+	void unlink(World &w) const
+	{
+		for (int k = 0; w.linked && k < 2; k++)
+			w.node[k].held = w.node[k].primary && w.node[!k].disk != DRBD_INCONSISTENT &&
+					 defect != NO_HOLD;
+		w.linked = false;
+	}
+
+	void disconnect(World &w) const
+	{
+		unlink(w);
+		w.node[i].listening = DEAF;
+	}
+
+	static bool can_write(const World &w, int k)
+	{
+		return !w.node[k].held && (w.node[k].disk == DRBD_UP_TO_DATE ||
+					   (w.linked && w.node[!k].disk == DRBD_UP_TO_DATE));
+	}
+
+	/* Returns false if the application builds on data that lacks a commit. */
+	bool commit(World w)
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+		const bool local = n.disk == DRBD_UP_TO_DATE;
+
+		if (n.app != RUNS || !can_write(w, i))
+			return true;
+		if (!(local ? n : peer).has)
+			return false;
+		n.has = local;
+		peer.has &= w.linked && peer.disk > DRBD_DISKLESS;
+		n.cached &= local;
+		peer.cached = peer.has && local;
+		add(w, "commits");
+		return true;
+	}
+
+	/* This node becomes the source if its data is the only complete one, the newer one, or else the owner's. */
+	void handshake(World w)
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (w.linked || !n.listening || n.listening != peer.listening || n.disk < DRBD_CONSISTENT ||
+		    peer.disk <= DRBD_DISKLESS || peer.primary ||
+		    !(peer.torn || (n.diverged == peer.diverged ? w.record.owner == i : n.diverged)))
+			return;
+		w.linked = peer.torn = true;
+		n.disk = DRBD_UP_TO_DATE;
+		peer.disk = DRBD_INCONSISTENT;
+		n.held = n.cached = peer.has = peer.cached = peer.diverged = false;
+		add(w, "begins to resynchronize");
+	}
+
+	void resynchronize(World w)
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (!w.linked || n.disk != DRBD_UP_TO_DATE || peer.disk != DRBD_INCONSISTENT)
+			return;
+		peer.disk = DRBD_UP_TO_DATE;
+		peer.has = n.has;
+		peer.torn = n.diverged = false;
+		add(w, "has resynchronized");
+	}
+
+	/* ---- netd ---- */
+
+	void isolate(World &w) const
+	{
+		disconnect(w);
+		w.node[i].isolated = true;
+		w.node[i].cached &= defect == NO_FLUSH;
+	}
+
+	static void promote(Node &n)
+	{
+		n.primary = n.diverged = true;
+		n.disk = DRBD_UP_TO_DATE;
+	}
+
+	void evict(World &w) const
+	{
+		Node &n = w.node[i];
+
+		disconnect(w);
+		if (defect != NO_KILL &&
+		    !(w.move && n.app != RUNS && (w.source == i) == (w.move == MOVE_FLIPPED)))
+			n.app = ABSENT;
+		n.diverged |= n.held && n.disk > DRBD_DISKLESS;
+		n.held = false;
+		n.primary = n.app != ABSENT;
+	}
+
+	const char *run(World &w, volume_step step) const
+	{
+		Node &n = w.node[i];
+
+		switch (step) {
+		case VOLUME_ATTACH:
+			n.disk = n.torn			       ? DRBD_INCONSISTENT
+				 : defect == TRUSTS_REATTACHED ? DRBD_UP_TO_DATE
+							       : DRBD_CONSISTENT;
+			return "attaches";
+		case VOLUME_CONNECT:
+			n.listening = NEW_SECRET;
+			n.isolated = false;
+			return "connects";
+		case VOLUME_ISOLATE:
+			isolate(w);
+			return "isolates";
+		case VOLUME_SPLIT:
+			isolate(w);
+			promote(n);
+			return "splits";
+		case VOLUME_PROMOTE:
+			promote(n);
+			return "promotes";
+		case VOLUME_RESUME:
+			n.held = false;
+			n.diverged = true;
+			return "resumes";
+		case VOLUME_DEMOTE:
+			n.primary = false;
+			return "demotes";
+		case VOLUME_EVICT:
+			evict(w);
+			return "evicts";
+		default:
+			EXPECT_EQ(step, VOLUME_DETACH);
+			disconnect(w);
+			n.disk = DRBD_ABSENT;
+			n.isolated = false;
+			return "detaches";
+		}
+	}
+
+	void step(World w, volume_facts f, bool is_fault)
+	{
+		volume_value v = value_of(w);
+		const volume_step step = volume_next_step(&v, &f);
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (step == VOLUME_WAIT)
+			return;
+		if (step != VOLUME_ISOLATE)
+			n.offer = NO_OFFER;
+		if (step == VOLUME_PAIR) {
+			const volume_facts other = facts_of(w, !i);
+
+			if (peer.primary || volume_next_step(&v, &other) != VOLUME_WAIT)
+				return;
+			n.offer = peer.offer = PROPOSED;
+			peer.listening = peer.listening ? OLD_SECRET : DEAF;
+		}
+		if (!volume_apply(&v, step, &f, 0)) {
+			const char *event = run(w, step);
+
+			return add(w, event, is_fault);
+		}
+		n.proposal = {v.phase, (uint8_t)(v.owner.node - 1)};
+		n.pairs = step == VOLUME_PAIR;
+		add(w,
+		    n.pairs		     ? "proposes a session"
+		    : step == VOLUME_CONFIRM ? "proposes mirrored"
+					     : "proposes alone",
+		    is_fault);
+	}
+
+	void write_record(World &w, Record record, bool pairs) const
+	{
+		w.record = record;
+		for (Node &n : w.node) {
+			if (pairs || n.offer == PROPOSED)
+				n.offer = pairs && n.offer == PROPOSED ? RECORDED : NO_OFFER;
+			if (defect != NO_COMPARE || &n == &w.node[i]) {
+				n.proposal = {};
+				n.pairs = false;
+			}
+		}
+	}
+
+	void commit_proposal(World w)
+	{
+		if (!w.node[i].proposal.phase)
+			return;
+		write_record(w, w.node[i].proposal, w.node[i].pairs);
+		add(w, "has its proposal committed");
+	}
+
+	/* ---- applications ---- */
+
+	void start_or_stop(World w)
+	{
+		const volume_value v = value_of(w);
+		const volume_facts f = facts_of(w, i);
+		Node &n = w.node[i];
+
+		if (n.app != ABSENT && !n.held) {
+			n.app = ABSENT;
+			add(w, "unmounts");
+		} else if (!w.move && w.user != f.self) {
+			w.user = f.self;
+			add(w, "gets the application");
+		} else if (!w.move && volume_is_writable(&v, &f) && v.phase != VOLUME_HANDOVER) {
+			n.app = RUNS;
+			add(w, "starts");
+		}
+	}
+
+	void migrate(World w)
+	{
+		const volume_value v = value_of(w);
+		const volume_facts f = facts_of(w, i);
+		const bool is_owner = w.record.owner == i, is_target = w.move && w.source != i;
+		Node &n = w.node[i];
+
+		if (!w.move && n.app == RUNS && w.user == f.self && can_write(w, i)) {
+			n.app = FROZEN;
+			w.move = MOVE_IMAGE_COMPLETE;
+			w.source = i;
+			add(w, "dumps", true);
+		} else if (is_target && n.app == ABSENT &&
+			   (volume_is_split(&v, &f) || volume_is_writable(&v, &f))) {
+			n.app = RESTORED;
+			add(w, "restores");
+		} else if (is_target && n.app == RESTORED && w.move != MOVE_FLIPPED &&
+			   (is_owner || volume_is_split(&v, &f))) {
+			if (!is_owner)
+				write_record(w, {VOLUME_HANDOVER, (uint8_t)i}, false);
+			w.move = MOVE_FLIPPED;
+			w.user = f.self;
+			add(w, "switches over");
+		} else if (is_target && n.app == RESTORED && w.move == MOVE_FLIPPED && is_owner) {
+			n.app = RUNS;
+			w.move = w.source = 0;
+			add(w, "resumes the application");
+		}
+	}
+
+	void end_migration(World w)
+	{
+		const volume_value v = value_of(w);
+		const volume_facts f = facts_of(w, i);
+		const bool returns = w.move == MOVE_FLIPPED && w.record.owner != i;
+		Node &n = w.node[i];
+
+		if (!w.move)
+			return;
+		if (w.source != i) {
+			w.move = MOVE_FLIPPED;
+			w.user = f.self;
+			return add(w, "inherits the application from a dead source", true);
+		}
+		if (returns && volume_may_return(&v, &f))
+			write_record(w, {VOLUME_ALONE, (uint8_t)i}, false);
+		else if (returns)
+			n.app = ABSENT;
+		n.app = n.app == FROZEN ? RUNS : n.app;
+		n.held &= defect != SOURCE_RESUMES;
+		w.user = f.self;
+		w.move = w.source = 0;
+		add(w, returns ? "takes the application back" : "rolls back");
+	}
+
+	/* ---- faults ---- */
+
+	void cut_link(World w)
+	{
+		unlink(w);
+		add(w, "loses the link", true);
+	}
+
+	void break_disk(World w)
+	{
+		Node &peer = w.node[!i];
+
+		if (w.node[i].disk <= DRBD_DISKLESS)
+			return;
+		w.node[i].disk = DRBD_DISKLESS;
+		if (w.linked && peer.disk == DRBD_UP_TO_DATE && (peer.primary || w.node[i].primary)) {
+			peer.diverged = true;
+			peer.cached = false;
+		}
+		add(w, "has a disk error", true);
+	}
+
+	void restart(World w)
+	{
+		Node &n = w.node[i];
+
+		n.offer = NO_OFFER;
+		n.isolated = false;
+		add(w, "restarts netd", true);
+		unlink(w);
+		n = {.has = n.has && !n.cached,
+		     .diverged = n.diverged,
+		     .torn = n.torn,
+		     .proposal = n.proposal,
+		     .pairs = n.pairs};
+		add(w, "loses power", true);
+	}
+};
+
+TEST(VolumeModel, LosesNoCommitAndAlwaysRecovers)
+{
+	Explorer model(NONE);
+
+	ASSERT_EQ(model.explore(), "");
+	EXPECT_EQ(model.find_stuck(), "");
+	for (const char *event :
+	     {"splits", "switches over", "rolls back", "takes the application back", "evicts", "demotes"})
+		EXPECT_TRUE(model.has_seen(event)) << event;
+	printf("%zu states\n", model.size());
+}
+
+TEST(VolumeModel, NeedsEverySafeguard)
+{
+	for (Defect defect : {NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES})
+		EXPECT_NE(Explorer(defect).explore(), "") << "defect " << defect;
+}
+} // namespace

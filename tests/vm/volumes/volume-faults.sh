@@ -1,0 +1,90 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 7200
+# layer: dovecot-imapd postgresql
+# Random faults under a writing PostgreSQL and SQLite, mostly at a step of a migration. No acknowledged commit may be
+# lost, and the cluster must recover without help. SEED selects the order, and FAULTS the number.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
+RANDOM=${SEED:-1}
+faults=(power-cut partition pause netd-killed disk-error disk-full)
+moments=(idle prepared dumping split mounted released resynchronizing)
+
+# reach MOMENT: starts a migration of $app, and returns at that step, or when the migration has missed it.
+reach()
+{
+	local port
+	[ "$1" != idle ] || return 0
+	port=$(volume "$app" .port)
+	on n3 netctl migrate "$app" "$target" >"$TMP/migration" 2>&1 &
+	case $1 in
+	prepared) await_file "$target" "/sys/fs/cgroup/ssi.slice/ssi-$app.scope" ;;
+	dumping) await_file "$source" "/run/netssi/images/$app/files.img" ;;
+	split) await_file "$target" /proc/drbd "$port: cs:StandAlone" ;;
+	mounted) await_file "$target" "/sys/fs/ext4/drbd$port" ;;
+	released) await_file "$source" /proc/drbd "$port: cs:[A-Za-z]* ro:Secondary" ;;
+	resynchronizing) await_file "$target" /proc/drbd "$port: cs:(WFBitMapS|SyncSource|Connected ro:Primary)" ;;
+	esac || { missed=$((missed + 1)); cat "$TMP/migration"; }
+}
+
+declared_dead() { wait_for "the failure of $1" 30 slowly same_value n3 nodes ".[] | select(.node == \"$1\").state" dead; }
+
+inject()
+{
+	case $1 in
+	power-cut) cluster kill "$2"; declared_dead "$2"; power_on "$2" ;;
+	partition) cluster cut "$2"; declared_dead "$2"; cluster heal "$2" ;;
+	pause) cluster stop "$2"; declared_dead "$2"; cluster cont "$2" ;;
+	netd-killed) cluster netd "$2" kill ;;
+	disk-error)
+		break_disk "$2"
+		wait_for "a failed copy" 30 slowly same_value n3 volumes 'any(.[].copies[]; .state == "failed")' true
+		repair_disk "$2"
+		;;
+	disk-full)
+		on "$2" sh -c 'fallocate -l 2G $0; cat /dev/zero >>$0' /var/lib/netssi-volumes/fill 2>/dev/null || :
+		client_continues "$([ "$app" = pg ] && echo lite || echo pg)"
+		on "$2" rm /var/lib/netssi-volumes/fill
+		;;
+	esac
+}
+
+recover()
+{
+	all_up n3
+	wait_for "the end of the migration" 40 slowly same_value n3 moves length 0
+	client_continues lite
+	client_continues pg
+	wait_for "healthy volumes" 40 slowly same_value n3 volumes 'all(.state == "healthy" and .app)' true
+}
+
+on n1 systemctl stop postgresql@17-main
+volumes_up 6000
+ASK=n3 missed=0
+on n1 sh -ec 'cd /var/lib/postgresql/17/main; echo "host all all all trust" >pg_hba.conf; touch pg_ident.conf
+	printf "%s\n" "listen_addresses = '\''*'\''" "unix_socket_directories = '\'\''" "port = 5433" "shared_buffers = 4MB" \
+		"max_connections = 20" "max_wal_size = 32MB" "min_wal_size = 32MB" "recovery_init_sync_method = syncfs" "autovacuum = off" >postgresql.conf'
+on n1 netctl volume create pg --size 128M --nodes n1,n2 --from /var/lib/postgresql/17/main
+on n1 netctl volume create lite --size 32M --nodes n2,n1
+on n1 netctl service add pg --user postgres --stop-signal INT --volume pg:/srv/pg -- /usr/lib/postgresql/17/bin/postgres -D /srv/pg
+add_sqlite lite
+client_begin lite sqlite 7100 5
+client_begin pg postgres 5433 5
+
+# The two lists have coprime lengths, so 42 rounds have every combination.
+first=$RANDOM rounds=${FAULTS:-$(by_size 2 7 50)}
+for ((i = 0; i < rounds; i++)); do
+	fault=${faults[(first + i) % 6]} moment=${moments[(first + i) % 7]} node=n$((RANDOM % 2 + 1)) app=lite
+	((RANDOM % 3)) || app=pg
+	read -r source target < <(volume $app '[.copies[].node] | join(" ")')
+	step "$((i + 1)) at $SECONDS s: $fault of $node; $app from $source to $target: $moment"
+	reach "$moment"
+	inject "$fault" $node
+	recover
+done
+echo "$rounds faults, of which $missed missed their step; $(commits lite) and $(commits pg) commits"
+assert [ $((missed * 4)) -le "$rounds" ]
+assert_eq "$(sqlite 'pragma integrity_check')" ok
+clients_end
+verify_copies lite
+verify_copies pg

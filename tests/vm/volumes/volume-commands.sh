@@ -45,7 +45,7 @@ client_begin db sqlite 7100
 refuses 'in use by db' n1 ssi-run --volume db:/srv/db true
 refuses 'belongs to service db' n1 netctl volume del db --yes
 refuses 'db uses the copy' n1 netctl volume move db n2 n3
-refuses 'cannot be checkpointed' n1 netctl checkpoint db /var/tmp/db
+refuses 'cannot be checkpointed' n1 netctl checkpoint db /var/tmp/db --leave-running
 refuses 'no DRBD module' n1 netctl migrate db n3 --dry-run
 on n3 rm /etc/modprobe.d/test.conf
 

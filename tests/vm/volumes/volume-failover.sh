@@ -115,3 +115,22 @@ assert_match "$(sqlite 'select count(*) from given_up')" 'no such table'
 assert_eq "$(sqlite 'pragma integrity_check')" ok
 client_undisturbed db
 verify_copies db
+
+step "a cluster that is recovered from the log of a stale mirror neither serves nor overwrites a copy"
+roles
+on "$ASK" netctl service start db
+client_continues db
+cluster cut "$mirror"
+client_continues db
+cluster kill "$owner"
+cluster kill "$ASK"
+cluster heal "$mirror"
+ASK=$mirror
+wait_for "the recovery" 20 slowly on "$ASK" netctl recover --force
+wait_volume db '.problem | test("netctl recover")' true
+power_on "$owner"
+wait_volume db '[.copies[].state] | join(" ")' 'stale stale'
+refuses 'either copy' "$ASK" netctl volume revert db --yes
+wait_for "the revert" 20 slowly on "$ASK" netctl volume revert db "$owner" --yes
+client_continues db
+verify_copies db

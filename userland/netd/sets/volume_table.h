@@ -41,6 +41,7 @@ struct volume_value {
 	uint64_t session;      /* the only connection that the copies may begin */
 	uint64_t since_ms;     /* Unix time at which the mirror stopped being current */
 	uint64_t app_since_ms; /* with `app`, identifies the application that has last claimed the volume */
+	uint64_t generation;   /* of the cluster; the record may be outdated after `netctl recover` */
 	uint32_t number;
 	uint8_t phase;	/* enum volume_phase */
 	uint8_t copies; /* wanted: 1 or 2 */

@@ -51,7 +51,7 @@ bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t no
 {
 	const struct volume_copy *copy = volume_copy_on(v, node);
 
-	return copy && volume_copy_usable(n, copy) &&
+	return copy && volume_copy_usable(n, copy) && !volume_is_doubtful(n, v) &&
 	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_usable(n, &v->owner));
 }
 
@@ -68,8 +68,17 @@ static json_t *start_refusal(const struct waiter *w, const char *name, const str
 		return NULL;
 	snprintf(remedy, sizeof(remedy), "start it with --node %s, or as a service",
 		 member_name(n->member, v->owner.node));
-	return answer_error(volume_copy_usable(n, &v->owner) ? remedy : SEE_VOLUMES,
+	return answer_error(volumes_can_start(n, v, v->owner.node) ? remedy : SEE_VOLUMES,
 			    "this node has no current copy of volume %s", name);
+}
+
+/* The target does not publish its errors during the freeze. */
+static bool cannot_split(const struct volume_value *v)
+{
+	struct volume_facts f;
+	const struct volume_local *l = volume_local(v, &f);
+
+	return l && (l->delayed_step == VOLUME_SPLIT || f.drbd.disk != DRBD_UP_TO_DATE);
 }
 
 static json_t *migration_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
@@ -86,7 +95,8 @@ static json_t *migration_refusal(const struct waiter *w, const char *name, const
 				    member_name(w->netd->member, m.dst), target->report.error);
 	if (w->need == VOLUME_TO_LEAVE && *v->owner.report.error)
 		return answer_error(SEE_VOLUMES, "volume %s: %s", name, v->owner.report.error);
-	if (v->owner.node != self && (w->need == VOLUME_TO_LEAVE || !target || v->phase != VOLUME_MIRRORED))
+	if (v->owner.node != self &&
+	    (w->need == VOLUME_TO_LEAVE || !target || v->phase != VOLUME_MIRRORED || cannot_split(v)))
 		return answer_error("try again", "this node's copy of volume %s is no longer current", name);
 	return NULL;
 }

@@ -128,6 +128,7 @@ static json_t *edit_create(struct command *c, struct volume_value *v)
 	const char *from = field_text(c->args, "from");
 	struct volume_value fresh = {.id = volume_random_id(),
 				     .since_ms = (uint64_t)realtime_ms(),
+				     .generation = volume_generation(c->netd),
 				     .number = free_number(c->netd),
 				     .phase = VOLUME_ALONE,
 				     .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
@@ -375,14 +376,20 @@ static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
 
 	if (!own || l->activity != VOLUME_IDLE)
 		return answer_error("try again", "the copy on %s is not ready", member_self_name(n->member));
-	if (volume_copy_usable(n, own == &v->owner ? &v->mirror : &v->owner) || f.drbd.primary ||
-	    (v->phase == VOLUME_MIRRORED && f.drbd.disk == DRBD_UP_TO_DATE))
+	if (!f.doubtful &&
+	    (volume_copy_usable(n, own == &v->owner ? &v->mirror : &v->owner) || f.drbd.primary ||
+	     (v->phase == VOLUME_MIRRORED && f.drbd.disk == DRBD_UP_TO_DATE)))
 		return answer_error(SEE_VOLUMES,
 				    "a current copy is available, so nothing has to be given up");
-	if (!own->bytes || f.drbd.disk < DRBD_OUTDATED || f.drbd.link == DRBD_SYNCING)
-		return answer_error("bring the other node back, or delete the volume and restore a backup",
-				    "the copy on %s is incomplete", member_self_name(n->member));
-	return NULL;
+	if (own->bytes && f.drbd.disk >= DRBD_OUTDATED && f.drbd.link != DRBD_SYNCING)
+		return NULL;
+	if (v->former[0])
+		return answer_error(
+			"bring the other node back, or save that image before you delete the volume",
+			"the copy on %s is incomplete; %s still has an earlier copy in " VOLUME_STATE_DIR,
+			member_self_name(n->member), member_name(n->member, v->former[0]));
+	return answer_error("bring the other node back, or delete the volume and restore a backup",
+			    "the copy on %s is incomplete", member_self_name(n->member));
 }
 
 static void on_reverted(void *arg, const struct kddm_result *result)
@@ -417,6 +424,7 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	volume_give(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
+	v.generation = volume_generation(n);
 	v.mirror.bytes = 0; /* DRBD would take that copy for the newer one */
 	revert = must(malloc(sizeof(*revert)));
 	*revert = (struct revert){call, answer};
@@ -427,13 +435,23 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+	const char *named = field_string(args, "node");
+	uint32_t nodes[2], count = 0;
 
-	if (v && (volume_copy_usable(n, &v->owner) || volume_copy_usable(n, &v->mirror)))
-		ask_node(n, r, volume_copy_usable(n, &v->owner) ? v->owner.node : v->mirror.node, REVERT_OP,
-			 json_incref(args), ASK_MS);
+	for (int i = 0; v && i < 2; i++) {
+		const struct volume_copy *copy = i ? &v->mirror : &v->owner;
+
+		if (volume_copy_usable(n, copy) && (!named || copy->node == member_find(n->member, named)))
+			nodes[count++] = copy->node;
+	}
+	if (!count)
+		ctl_fail(r, CTL_FAILED, SEE_VOLUMES, "%s has no usable copy of volume %s",
+			 named ?: "the cluster", field_text(args, "volume"));
+	else if (count > 1 && volume_is_doubtful(n, v))
+		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
+			 "either copy may be the current one");
 	else
-		ctl_fail(r, CTL_FAILED, SEE_VOLUMES, "no node that is up has a copy of volume %s",
-			 field_text(args, "volume"));
+		ask_node(n, r, nodes[0], REVERT_OP, json_incref(args), ASK_MS);
 }
 
 int volume_cmd_start(struct netd *n)

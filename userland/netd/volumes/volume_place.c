@@ -96,9 +96,10 @@ static bool needs_repair(struct netd *n, const struct volume_value *v)
 {
 	const uint64_t delay_ms = member_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
+	const bool cannot_grow = v->mirror.bytes < v->owner.bytes && *v->mirror.report.error;
 
-	if (v->copies < 2 || v->phase != VOLUME_ALONE || v->next.node || !volume_copy_usable(n, &v->owner) ||
-	    volume_copy_usable(n, &v->mirror))
+	if (volume_is_doubtful(n, v) || v->copies < 2 || v->phase != VOLUME_ALONE || v->next.node ||
+	    !volume_copy_usable(n, &v->owner) || (volume_copy_usable(n, &v->mirror) && !cannot_grow))
 		return false;
 	return !mirror ||
 	       (delay_ms && (uint64_t)realtime_ms() >= MAX(v->since_ms, mirror->changed_ms) + delay_ms);

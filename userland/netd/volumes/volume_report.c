@@ -11,7 +11,7 @@ static enum condition condition_of(struct netd *n, const struct volume_value *v)
 {
 	if (v->phase == VOLUME_DELETING)
 		return DELETING;
-	if (!volume_copy_usable(n, &v->owner))
+	if (!volume_copy_usable(n, &v->owner) || volume_is_doubtful(n, v))
 		return UNAVAILABLE;
 	if (!v->owner.bytes)
 		return CREATING;
@@ -28,6 +28,8 @@ static const char *copy_state(struct netd *n, const struct volume_value *v, cons
 		return member_alive(n->member, c->node) ? "failed" : "down";
 	if (!c->bytes)
 		return "creating";
+	if (volume_is_doubtful(n, v))
+		return "stale";
 	if (c == &v->owner || v->phase == VOLUME_MIRRORED)
 		return "current";
 	return v->phase == VOLUME_SYNCING && volume_copy_usable(n, &v->owner) ? "syncing" : "stale";
@@ -53,6 +55,9 @@ static json_t *problem_of(struct netd *n, const struct volume_value *v)
 {
 	const struct volume_copy *copies[] = {&v->owner, &v->mirror};
 
+	if (volume_is_doubtful(n, v))
+		return json_string("the current copy is unknown after `netctl recover`; name it with `netctl "
+				   "volume revert`");
 	for (int i = 0; v->phase == VOLUME_DELETING && i < VOLUME_FORMER_MAX && v->former[i]; i++)
 		if (!member_alive(n->member, v->former[i]))
 			return json_sprintf("%s is down, and will erase its copy when it returns",

@@ -35,7 +35,8 @@ bool volume_is_complete(const struct volume_value *v)
 
 bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f)
 {
-	return v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) && !f->drbd.held;
+	return !f->doubtful && v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) &&
+	       !f->drbd.held;
 }
 
 bool volume_is_split(const struct volume_value *v, const struct volume_facts *f)
@@ -159,6 +160,11 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 {
 	const struct volume_copy *own = v ? volume_copy_on(v, f->self) : NULL;
 
+	if (f->doubtful && own && own->bytes && !f->drbd.primary)
+		return f->drbd.disk <= DRBD_DISKLESS ? once_detached(f, VOLUME_ATTACH)
+						     : once_isolated(f, VOLUME_WAIT);
+	if (f->doubtful)
+		return once_detached(f, VOLUME_WAIT);
 	/* A replaced copy is kept until its successor is current. */
 	if (!own)
 		return once_detached(f, v && volume_is_former(v, f->self) &&

@@ -32,6 +32,7 @@ struct volume_facts {
 	struct drbd_state drbd;
 	uint64_t offer; /* the session for which this node has keys and has not yet connected, or 0 */
 	bool isolated;	/* disconnected, and flushed since then */
+	bool doubtful;	/* the cluster was recovered from a log that may lack changes to the record */
 	bool mounted;
 	bool other_up; /* the node of the other copy has not been declared dead */
 	bool overdue;  /* the connection has been down for too long */

@@ -70,13 +70,24 @@ static union volume_address node_address(struct netd *n, uint32_t node, uint16_t
 	return a;
 }
 
+/* DRBD reports a failed bind in the same way as a refused handshake. Returns 0 or -errno. */
+static int try_bind(const union volume_address *a)
+{
+	_close_ int fd = socket(a->sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+	return fd < 0 || bind(fd, &a->sa, sizeof(*a)) < 0 ? -errno : 0;
+}
+
+/* Returns "" unless the node has such an address at the moment. */
 static const char *bulk_address(struct netd *n)
 {
 	static char text[TRANSPORT_ADDRESS_MAX];
+	union volume_address a;
 
-	return *n->conf.bulk_address && transport_tcp_address(n->conf.bulk_address, n->conf.port, text) == 0
-		       ? text
-		       : "";
+	if (!*n->conf.bulk_address || transport_tcp_address(n->conf.bulk_address, n->conf.port, text) < 0)
+		return "";
+	return parse_address(text, 0, &a) && try_bind(&a) == 0 ? text : "";
 }
 
 static struct volume_ends choose_ends(const struct volume_local *l, uint32_t other, const char *other_bulk)
@@ -119,6 +130,12 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	if (ends.own.sa.sa_family != ends.other.sa.sa_family)
 		return "one node has an IPv4 and the other an IPv6 address; set bulk_address in netd.conf on "
 		       "both";
+	err = l->isolated ? try_bind(&ends.own) : 0;
+	if (err) {
+		snprintf(why, sizeof(why), "%.63s cannot use TCP port %u: %s",
+			 member_self_name(l->netd->member), l->number, strerror(-err));
+		return why;
+	}
 	copy_host(esp.own, &ends.own);
 	copy_host(esp.other, &ends.other);
 	err = ipsec_port_open(&esp, (uint16_t)l->number);

@@ -82,6 +82,7 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 		    CONNECT_MS + member_setting_uint(n->member, "lease_ms");
 	f.refused = l->session.refusals >= REFUSALS_MAX;
 	if (v) {
+		f.doubtful = volume_is_doubtful(n, v);
 		f.user = volume_user_node(&n->sets, v);
 		f.other_up = member_alive(n->member, volume_other_node(v, f.self));
 		add_migration(l, v, &f);

@@ -108,6 +108,20 @@ void volume_forget_left_nodes(struct netd *n);
 int volume_cmd_start(struct netd *n);
 void volume_report_start(struct netd *n);
 
+static inline uint64_t volume_generation(struct netd *n)
+{
+	struct member_cluster cluster;
+
+	member_cluster(n->member, &cluster);
+	return cluster.generation;
+}
+
+/* Only `netctl volume revert` can say which copy of such a volume is current. */
+static inline bool volume_is_doubtful(struct netd *n, const struct volume_value *v)
+{
+	return v->phase != VOLUME_DELETING && v->generation != volume_generation(n);
+}
+
 static inline bool volume_copy_usable(struct netd *n, const struct volume_copy *c)
 {
 	return c->node && member_alive(n->member, c->node) && !c->report.failed;

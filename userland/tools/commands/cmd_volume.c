@@ -226,7 +226,7 @@ static int run_del(struct netctl *c)
 static int run_revert(struct netctl *c)
 {
 	json_auto_t *plan = NULL, *result = NULL;
-	int r = request(c, "volume-revert", json_pack("{sb}", "dry_run", true), &plan);
+	int r = request(c, "volume-revert", json_pack("{sb ss*}", "dry_run", true, "node", c->arg[1]), &plan);
 	json_t *row = json_array_get(plan, 0);
 	char age[32], loss[256];
 
@@ -237,10 +237,11 @@ static int run_revert(struct netctl *c)
 		snprintf(loss, sizeof(loss), "all changes since %s, %s ago, which only the copy on %s has",
 			 field_text(row, "since"), age, field_text(row, "from"));
 	else
-		snprintf(loss, sizeof(loss),
-			 "any writes from just before the failure that only the copy on %s has",
+		snprintf(loss, sizeof(loss), "any changes that only the copy on %s has",
 			 field_text(row, "from"));
-	r = confirm(c, loss) ?: request(c, "volume-revert", json_object(), &result);
+	r = confirm(c, loss)
+		    ?: request(c, "volume-revert", json_pack("{ss}", "node", field_text(row, "node")),
+			       &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		printf("volume %s now uses the copy on %s\ngiven up: %s\n", c->arg[0],
 		       field_text(row, "node"), loss);
@@ -287,7 +288,7 @@ const struct netctl_command cmd_volume_move = {
 const struct netctl_command cmd_volume_revert = {
 	.name = "volume revert",
 	.summary = "use a stale copy because the current one is lost",
-	.args = {NAME_ARG},
+	.args = {NAME_ARG, {.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {YES_OPTION},
 	.run = run_revert,
 };

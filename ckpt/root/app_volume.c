@@ -51,7 +51,7 @@ static int mount_content(void)
 	if (place < 0)
 		return place;
 	mkdir(VOLUME_MOUNT, 0700);
-	if (mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, NULL) < 0)
+	if (mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) < 0)
 		return -errno;
 	content = open_tree(AT_FDCWD, CONTENT, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_SYMLINK_NOFOLLOW);
 	if (content < 0 ||

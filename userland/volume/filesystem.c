@@ -40,7 +40,7 @@ static int mount_privately(const char *device)
 
 	mkdir(VOLUME_MOUNT, 0700);
 	if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0 &&
-	    mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, NULL) == 0)
+	    mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) == 0)
 		root = open(VOLUME_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return root < 0 ? fail("cannot mount the file system: %m") : root;
 }

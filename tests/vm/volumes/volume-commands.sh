@@ -61,8 +61,9 @@ assert_fails 124 on n3 sh -c 'ip addr add 10.78.0.3/24 dev eth0; ping -qc1 10.78
 
 step "the operator's own resource keeps its helper"
 on n1 sh -ec 'truncate -s 8M /tmp/own; loop=$(losetup -f --show /tmp/own); drbdmeta --force 0 v08 $loop internal create-md
+	drbdmeta --force 0 v08 $loop internal set-gi 1234:0:0:0:1:1 # DRBD fences only with a consistent disk
 	drbdsetup new-resource own; drbdsetup new-minor own 0 0; drbdsetup attach 0 $loop $loop internal --fencing=resource-only
-	drbdsetup primary 0 --force'
+	drbdsetup primary 0'
 assert_eq "$(on n1 cat /run/helper.log)" 'fence-peer own'
 
 step "low space is reported, and the volume grows while it is in use"

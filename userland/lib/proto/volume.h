@@ -15,6 +15,8 @@
 #define VOLUME_STATE_DIR "/var/lib/netssi-volumes"
 #define VOLUME_RUN_DIR	 "/run/netssi/volumes"
 #define VOLUME_MOUNT	 VOLUME_RUN_DIR "/mount" /* used only in private mount namespaces */
+/* After a growth, ext4 would otherwise zero unused inode tables, which punches holes into the images. */
+#define VOLUME_MOUNT_OPTIONS "noinit_itable"
 /* Applications see only this directory of the file system, because many programs reject lost+found. */
 #define VOLUME_CONTENT "data"
 

@@ -41,6 +41,8 @@ start_dovecot()
 			listen = *
 			ssl = no
 			auth_allow_cleartext = yes
+			# The packaged instance has left its files in /run/dovecot on both nodes.
+			base_dir = /run/mail
 			state_dir = /srv/mail/state
 			log_path = /srv/mail/log
 			mail_driver = maildir

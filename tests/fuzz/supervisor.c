@@ -39,6 +39,11 @@ bool app_is_term_signal(int sig)
 void submit_netd_gone(void)
 {
 }
+struct app_volume app_volume;
+int app_volume_usage(pid_t pid)
+{
+	return 0;
+}
 void app_terminate(void)
 {
 }

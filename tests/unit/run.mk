@@ -11,7 +11,8 @@ $(call gtest,run_images_test,tests/unit/ckpt/run_images_test.cc ckpt/images/imag
 $(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/store.c \
 	ckpt/images/store_incremental.c ckpt/images/rounds.c ckpt/images/images.c ckpt/images/compress.c \
 	ckpt/images/crc32c.c,-ljansson -llz4)
-$(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
+$(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/root/volume.c \
+	ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
 $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/move_steps.c \

@@ -14,6 +14,9 @@ void blocked_call_note(pid_t)
 void blocked_call_resume(pid_t)
 {
 }
+void released_locks_keep_stopped(pid_t)
+{
+}
 void same_cpu_registers_set(pid_t)
 {
 }

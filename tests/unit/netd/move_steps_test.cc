@@ -52,6 +52,8 @@ STEP(localhost_open, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
+STEP(volume_check, nullptr, nullptr);
+STEP(volume, nullptr, nullptr);
 STEP(bulk, nullptr, nullptr);
 STEP(files_way, nullptr, "no stream");
 STEP(files, nullptr, "no files");
@@ -188,9 +190,11 @@ TEST_F(MoveSteps, RunInOrder)
 						   "localhost_home",
 						   "check_here",
 						   "localhost_open",
+						   "volume_check",
 						   "program",
 						   "check_there",
 						   "record",
+						   "volume",
 						   "bulk",
 						   "files_way",
 						   "files",

@@ -365,7 +365,7 @@ TEST(NetctlComplete, CommandsOptionsValues)
 {
 	setenv("NETSSI_SOCKET", "/nonexistent/socket", 1);
 	EXPECT_EQ("nodes ", complete({"no"}));
-	EXPECT_EQ("vips vip version ", complete({"v"}));
+	EXPECT_EQ("vips volumes volume vip version ", complete({"v"}));
 	EXPECT_EQ("add del ", complete({"vip", ""}));
 	EXPECT_EQ("del ", complete({"port", "d"}));
 	EXPECT_EQ("--mode --mac ", complete({"vip", "add", "--m"}));

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The steps of a dump and of a pre-copy iteration. The processes run until CRIU freezes them. */
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +19,7 @@
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "ckpt/root/watches.h"
@@ -37,20 +37,15 @@ static char *const *migrated_dirs(const struct ckpt_job *j)
 static pid_t *list_dumped_pids(const struct ckpt_job *j)
 {
 	pid_t *pids = NULL, pid;
-	DIR *d = opendir("/proc");
 	size_t n = 0, size = 0;
-	struct dirent *e;
 
-	while (d && (e = readdir(d)))
-		if ((pid = atoi(e->d_name)) > (j->root == j->init ? 1 : j->init) &&
-		    getsid(pid) != getsid(0)) {
+	proc_each_process(e)
+		if ((pid = e.number) > (j->root == j->init ? 1 : j->init) && getsid(pid) != getsid(0)) {
 			pids = grow(pids, &size, n * sizeof(pid), sizeof(pid));
 			pids[n++] = pid;
 		}
 	pids = grow(pids, &size, n * sizeof(pid), sizeof(pid));
 	pids[n] = 0;
-	if (d)
-		closedir(d);
 	return pids;
 }
 

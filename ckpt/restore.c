@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The steps of a restore. The restored processes stay stopped until this node is confirmed as their owner. */
-#include <dirent.h>
 #include <errno.h>
 #include <poll.h>
 #include <sched.h>
@@ -29,9 +28,11 @@
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
+#include "userland/lib/util/dirs.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -43,30 +44,15 @@ static char *const *migrated_dirs(const struct ckpt_job *j)
 #define LAST_PID     "/proc/sys/kernel/ns_last_pid" /* PID allocation continues after this value */
 #define MIN_LAST_PID 3 /* PIDs that every application has used: PID 1, init and the program */
 
-static void set_last_pid(long pid)
-{
-	FILE *f = fopen(LAST_PID, "we");
-
-	if (f) {
-		fprintf(f, "%ld", pid);
-		fclose(f);
-	}
-}
-
 /*
  * Makes new PIDs start above ours. Returns the application's last PID, from which its allocation continues
  * later.
  */
 static long skip_pids_past_self(void)
 {
-	FILE *f = fopen(LAST_PID, "re");
-	long last = MIN_LAST_PID;
+	const long last = value_read("", MIN_LAST_PID, LAST_PID);
 
-	if (f && fscanf(f, "%ld", &last) != 1)
-		last = MIN_LAST_PID;
-	if (f)
-		fclose(f);
-	set_last_pid(getpid());
+	value_write(getpid(), LAST_PID);
 	return last < getpid() ? last
 			       : MIN_LAST_PID; /* the value was left by an earlier worker that was killed */
 }
@@ -185,19 +171,15 @@ static void let_init_join(const struct ckpt_job *j)
 /* Opens pidfds for init and for every process in the images. Each becomes readable when its process exits. */
 static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_t max)
 {
-	DIR *d = opendir(j->dir);
-	struct dirent *e;
 	size_t n = 0;
 	int pid, end;
 
 	if (j->root != j->init)
 		fd[n++] = (struct pollfd){.fd = pidfd_open(j->init, 0), .events = POLLIN};
-	while (d && n < max && (e = readdir(d)))
-		if (sscanf(e->d_name, "ids-%d.img%n", &pid, &end) == 1 && !e->d_name[end])
+	dir_each(e, opendir(j->dir))
+		if (n < max && sscanf(e.name, "ids-%d.img%n", &pid, &end) == 1 && !e.name[end])
 			fd[n++] =
 				(struct pollfd){.fd = pidfd_open(nested_pid_outer(pid), 0), .events = POLLIN};
-	if (d)
-		closedir(d);
 	return n;
 }
 
@@ -277,7 +259,7 @@ int ckpt_restore(struct ckpt_job *j)
 	j->criu_socket = criu.sock;
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (!err)
-		set_last_pid(last_pid);
+		value_write(last_pid, LAST_PID);
 	err = err ?: criu_until(&criu, CRIU_COULD_RUN);
 	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
 	if (!err)

@@ -3,7 +3,6 @@
  * Finds conditions that block migration, before anything is frozen. Each refusal names the process, the fd,
  * the reason and a remedy. PIDs are those of the host.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -33,6 +32,7 @@
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -448,26 +448,6 @@ bool ckpt_traced(const pid_t *pids)
 	return ckpt_tracer(pids) != 0;
 }
 
-/* Returns true if `is` holds for every thread of every process. */
-static bool all_threads(const pid_t *pids, bool (*is)(pid_t tid))
-{
-	bool all = true;
-
-	for (; all && pids && *pids; pids++) {
-		char path[64];
-		struct dirent *e;
-		DIR *d;
-
-		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
-		d = opendir(path);
-		while (all && d && (e = readdir(d)))
-			all = *e->d_name == '.' || is((pid_t)strtol(e->d_name, NULL, 10));
-		if (d)
-			closedir(d);
-	}
-	return all;
-}
-
 /* An exited thread cannot be traced, so it counts as traced. */
 static bool is_traced(pid_t tid)
 {
@@ -476,7 +456,11 @@ static bool is_traced(pid_t tid)
 
 bool ckpt_all_traced(const pid_t *pids)
 {
-	return all_threads(pids, is_traced);
+	for (; pids && *pids; pids++)
+		proc_each_thread(e, *pids)
+			if (!is_traced(e.number))
+				return false;
+	return true;
 }
 
 char ckpt_state(pid_t tid)

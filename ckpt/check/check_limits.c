@@ -3,7 +3,6 @@
  * Checks for resource limits, of the processes and of CRIU itself, that the dump would hit after the
  * freeze.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 
 #include "ckpt/check/check.h"
 #include "userland/lib/kernel/open_fds.h"
+#include "userland/lib/util/dirs.h"
 
 #define CRIU_FDS	2    /* fds that CRIU opens inside a process */
 #define CRIU_PIPES	1024 /* most pipes, and most FIFOs, whose data CRIU can save */
@@ -23,20 +23,13 @@
 static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 {
 	unsigned long n = 0, total = (unsigned long)open_fds_count(pid);
-	struct dirent *e;
-	char path[64];
-	DIR *d;
 
 	/* The total is much cheaper to get, and it is enough for a process that is far from its limit. */
 	if (total && total + CRIU_FDS <= limit)
 		return total;
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d)))
-		if (*e->d_name != '.' && strtoul(e->d_name, NULL, 10) < limit)
+	proc_each_fd(e, pid)
+		if ((unsigned long)e.number < limit)
 			n++;
-	if (d)
-		closedir(d);
 	return n;
 }
 

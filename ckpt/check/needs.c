@@ -35,6 +35,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/pid_mark.h"
@@ -280,14 +281,12 @@ static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
 static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 {
 	_close_ int file = *un->sun_path == '/' ? -1 : ioctl(fd, SIOCUNIXFILE);
-	char link[64];
 	ssize_t n;
 
 	snprintf(path, PATH_MAX, "%s", un->sun_path);
 	if (file < 0)
 		return *path == '/';
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
-	n = readlink(link, path, PATH_MAX - 1);
+	n = readlink(fd_path(file).text, path, PATH_MAX - 1);
 	path[n > 0 ? n : 0] = '\0';
 	check_cut_deleted(path);
 	return *path == '/';

@@ -12,6 +12,7 @@
 #include "ckpt/sockets/sockopt.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
 /* Hardly any node has lower limits, so smaller needs are not listed. */
@@ -155,14 +156,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 
 static long huge_page_kib(void)
 {
-	_fclose_ FILE *file = fopen("/proc/meminfo", "re");
-	char line[128];
-	long kib = 2048;
-
-	while (file && fgets(line, sizeof(line), file))
-		if (sscanf(line, "Hugepagesize: %ld", &kib) == 1)
-			break;
-	return kib;
+	return value_read("Hugepagesize:", 2048, "/proc/meminfo");
 }
 
 void needs_kernel(json_t *list, const pid_t *pids)

@@ -32,6 +32,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 
@@ -222,10 +223,7 @@ static void set_environment(const struct ckpt_job *j, bool restore)
  */
 static void reset_oom_score(void)
 {
-	_close_ int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-
-	if (fd >= 0)
-		dprintf(fd, "0");
+	value_write(0, "/proc/self/oom_score_adj");
 }
 
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)

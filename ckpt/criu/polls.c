@@ -6,7 +6,6 @@
  * original timeout. A thread that was stopped before is in restart_syscall(), and only the stack pointer in
  * CKPT_POLLS_FILE identifies its call.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -19,6 +18,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/fixups.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 
 #ifdef __x86_64__
 
@@ -94,22 +94,18 @@ static void patch_core_image(int dir, const char *name, const char *tid, json_t 
 
 void ckpt_polls_patch(const char *images)
 {
-	int fd = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC), tid, end;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	int tid, end;
 	char path[PATH_MAX], number[16];
-	struct dirent *e;
 	json_t *waits;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_POLLS_FILE, images);
 	waits = json_load_file(path, 0, NULL);
-	while (d && (e = readdir(d))) {
-		if (sscanf(e->d_name, "core-%d.img%n", &tid, &end) != 1 || e->d_name[end])
+	dir_each(e, opendir(images)) {
+		if (sscanf(e.name, "core-%d.img%n", &tid, &end) != 1 || e.name[end])
 			continue;
 		snprintf(number, sizeof(number), "%d", tid);
-		patch_core_image(fd, e->d_name, number, waits);
+		patch_core_image(e.dir, e.name, number, waits);
 	}
-	if (d)
-		closedir(d);
 	json_decref(waits);
 }
 

@@ -4,7 +4,6 @@
  * owners, times, links, holes and xattrs) and extracted next to their destinations. data_rounds.c copies
  * them while the application runs.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -18,6 +17,8 @@
 #include "ckpt/images/images.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/layers.h"
 #include "ckpt/root/app_volume.h"
@@ -128,10 +129,8 @@ bool ckpt_data_is_streamed(const char *images)
 char *data_real(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
-	char link[64];
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return (fd < 0 ? NULL : realpath(link, NULL)) ?: strdup(dir);
+	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: strdup(dir);
 }
 
 char *const *ckpt_data_real(char *const *dirs)
@@ -188,15 +187,9 @@ int ckpt_data_sync(char *const *dirs)
 
 static bool is_empty(const char *path)
 {
-	DIR *d = opendir(path);
-	struct dirent *e;
-	int n = 0;
-
-	while (d && (e = readdir(d)))
-		n += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
-	if (d)
-		closedir(d);
-	return n == 0;
+	dir_each(e, opendir(path))
+		return false;
+	return true;
 }
 
 int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])

@@ -20,6 +20,7 @@
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/datadir/data_sum.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/safe_path.h"
 
 #define BLOCK	   DATA_BLOCK
@@ -310,13 +311,11 @@ static int put_file(struct data_blocks *b, const char *path, int fd, const struc
 int data_open_regular(int dir, const char *path, int flags)
 {
 	_close_ int at = open_below(dir, path, O_PATH);
-	char link[32];
 	struct stat st;
 
 	if (at < 0 || fstat(at, &st) < 0 || !S_ISREG(st.st_mode))
 		return -1;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", at);
-	return open(link, flags | O_NONBLOCK | O_CLOEXEC);
+	return open(fd_path(at).text, flags | O_NONBLOCK | O_CLOEXEC);
 }
 
 int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st)

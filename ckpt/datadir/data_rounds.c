@@ -7,7 +7,6 @@
  * the scan that a later change could get the same ctime. The other is a file with a shared writable
  * mapping, which updates ctime only on the first write.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -29,6 +28,7 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/root.h"
 
@@ -228,14 +228,10 @@ static void mark_process(struct list *l, const char *dir, const char *pid)
 static void mark_mapped(struct list *l, const char *dir)
 {
 	_free_ char *real = data_real(dir);
-	DIR *d = real ? opendir("/proc") : NULL;
-	struct dirent *e;
 
-	while (d && (e = readdir(d)))
-		if (e->d_name[0] >= '0' && e->d_name[0] <= '9')
-			mark_process(l, image_root.file ? dir : real, e->d_name);
-	if (d)
-		closedir(d);
+	proc_each_process(e)
+		if (real)
+			mark_process(l, image_root.file ? dir : real, e.name);
 }
 
 /* ---- scan state kept between iterations ---- */

@@ -14,14 +14,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 
-struct fd_path fd_path(int fd)
-{
-	struct fd_path path;
-
-	snprintf(path.text, sizeof(path.text), "/proc/self/fd/%d", fd);
-	return path;
-}
-
 int file_open_below(int dir, const char *path, int flags)
 {
 	struct open_how how = {.flags = (unsigned int)(flags | O_NOFOLLOW | O_CLOEXEC),

@@ -8,14 +8,9 @@
 
 #include "ckpt/datadir/data_sum.h"
 #include "ckpt/datastream/format.h"
+#include "userland/lib/util/fd_path.h"
 
 #define CHUNK_BLOCKS (RECORD_CHUNK / DATA_BLOCK)
-
-/* The path through which a system call reaches the file of an O_PATH fd, even a symlink. */
-struct fd_path {
-	char text[32];
-};
-struct fd_path fd_path(int fd);
 
 /* Opens `path` strictly below `dir`, on the same mount and without following symlinks. "" is `dir` itself. */
 int file_open_below(int dir, const char *path, int flags);

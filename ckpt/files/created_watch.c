@@ -27,6 +27,7 @@
 #include "userland/lib/proto/tmpwatch.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
@@ -99,11 +100,9 @@ static bool path_by_handle(const struct root *r, struct file_handle *h, char pat
 {
 	_close_ int mount = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_close_ int fd = open_by_handle_at(mount, h, O_PATH | O_CLOEXEC);
-	char link[64];
 	ssize_t n;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	n = readlink(link, path, PATH_MAX - 1);
+	n = readlink(fd_path(fd).text, path, PATH_MAX - 1);
 	path[n > 0 ? n : 0] = '\0';
 	return n > 0;
 }

@@ -6,7 +6,6 @@
  * could redirect the link anywhere. Such files are refused, both before the freeze and again during it,
  * when no more files can be opened.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -19,6 +18,7 @@
 #include "ckpt/files/file_checks.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/image/root.h"
 
@@ -83,14 +83,12 @@ static bool is_link_remap(const char *name)
 /* Removes only files that have another link, so no data is lost no matter who created them. */
 static void remove_links(DIR *d)
 {
-	struct dirent *e;
 	struct stat st;
 
-	while ((e = readdir(d)))
-		if (is_link_remap(e->d_name) && fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	dir_each(e, d)
+		if (is_link_remap(e.name) && fstatat(e.dir, e.name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 		    S_ISREG(st.st_mode) && st.st_nlink > 1)
-			unlinkat(dirfd(d), e->d_name, 0);
-	closedir(d);
+			unlinkat(e.dir, e.name, 0);
 }
 
 static DIR *open_inside(pid_t pid, const char *dir)

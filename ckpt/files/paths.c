@@ -27,6 +27,7 @@
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
@@ -224,7 +225,7 @@ static int open_parent(const struct name *name, const char *at, const char **las
  */
 static int find_real(const struct name *name, char real[PATH_MAX])
 {
-	char at[PATH_MAX], fd[64], dir[PATH_MAX];
+	char at[PATH_MAX], dir[PATH_MAX];
 	int err = 0;
 
 	snprintf(at, sizeof(at), "%s", name->text);
@@ -236,8 +237,7 @@ static int find_real(const struct name *name, char real[PATH_MAX])
 
 		if (above < 0)
 			return above;
-		snprintf(fd, sizeof(fd), "/proc/self/fd/%d", above);
-		n = readlink(fd, dir, sizeof(dir) - 1);
+		n = readlink(fd_path(above).text, dir, sizeof(dir) - 1);
 		if (n < 0)
 			return -errno;
 		dir[n > 1 ? n : 0] = '\0';
@@ -386,13 +386,11 @@ static int find_real_in_image(int root, const char *inner, char real[PATH_MAX])
 	const char *last = strrchr(inner, '/');
 	_free_ char *parent = strndup(inner, (size_t)(last - inner) ?: 1);
 	_close_ int dir = parent ? image_open(root, parent, O_PATH | O_DIRECTORY) : -ENOMEM;
-	char link[32];
 	ssize_t n;
 
 	if (dir < 0)
 		return dir;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", dir);
-	n = readlink(link, real, PATH_MAX);
+	n = readlink(fd_path(dir).text, real, PATH_MAX);
 	if (n < 0 || (size_t)n + strlen(last) >= PATH_MAX)
 		return -ENAMETOOLONG;
 	strcpy(real + n, last);

@@ -24,6 +24,7 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/safe_path.h"
@@ -152,13 +153,12 @@ static void put_dir(void *arg, const char *dir, const struct stat *in, const str
 static int copy_contents(struct runfiles *b, int from, off_t size)
 {
 	int err = open_contents(b);
-	char link[64];
 	_close_ int fd = -1;
 
 	if (err)
 		return err;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", from);
-	fd = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* do not wait for another program's lease */
+	fd = open(fd_path(from).text,
+		  O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* do not wait for another program's lease */
 	if (fd < 0)
 		return -errno;
 	err = copy_range(b->contents, fd, 0, size);

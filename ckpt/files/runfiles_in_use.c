@@ -3,7 +3,6 @@
  * A runtime file is migrated only if no process outside the application uses it. Otherwise that process
  * would be left with an open or mapped file that has been unlinked.
  */
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
 
@@ -32,20 +32,16 @@ static ino_t pid_namespace(pid_t pid)
 static pid_t *list_other_pids(const pid_t *pids)
 {
 	ino_t own = pids && *pids ? pid_namespace(*pids) : 0;
-	DIR *d = opendir("/proc");
-	pid_t *all = NULL, pid;
+	pid_t *all = NULL;
 	size_t n = 0, size = 0;
-	struct dirent *e;
 
-	while (d && (e = readdir(d)))
-		if ((pid = atoi(e->d_name)) > 0 && pid_namespace(pid) != own) {
-			all = grow(all, &size, n * sizeof(pid), sizeof(pid));
-			all[n++] = pid;
+	proc_each_process(e)
+		if (pid_namespace(e.number) != own) {
+			all = grow(all, &size, n * sizeof(*all), sizeof(*all));
+			all[n++] = e.number;
 		}
-	all = grow(all, &size, n * sizeof(pid), sizeof(pid));
+	all = grow(all, &size, n * sizeof(*all), sizeof(*all));
 	all[n] = 0;
-	if (d)
-		closedir(d);
 	return all;
 }
 

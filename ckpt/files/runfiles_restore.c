@@ -27,6 +27,7 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/appfiles/pid_mark.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/proto/streams.h"
@@ -356,7 +357,6 @@ static bool take_over(const struct making *m, const char *name, int above, const
 static int create(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	_close_ int fd = -1;
-	char link[64];
 	struct stat st;
 	bool named;
 	int err;
@@ -379,8 +379,7 @@ static int create(struct making *m, const char *name, int above, const char *las
 	}
 	if (err || named)
 		return err;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return linkat(AT_FDCWD, link, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+	return linkat(AT_FDCWD, fd_path(fd).text, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
 }
 
 /* Creates the file under the first free name of NAME.1, NAME.2, and so on. */

@@ -18,6 +18,7 @@
 #include "ckpt/proc/files.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 struct handle {
 	struct file_handle head;
@@ -70,11 +71,9 @@ static bool resolve_watch(const char *line, char path[PATH_MAX])
 {
 	_close_ int mount = -1, file = open_watched(line, &mount);
 	struct stat st;
-	char fd[64];
 	ssize_t n;
 
-	snprintf(fd, sizeof(fd), "/proc/self/fd/%d", file);
-	n = fstat(file, &st) < 0 ? -1 : readlink(fd, path, PATH_MAX - 2);
+	n = fstat(file, &st) < 0 ? -1 : readlink(fd_path(file).text, path, PATH_MAX - 2);
 	if (n <= 0 || *path != '/')
 		return false;
 	path[n] = '\0';

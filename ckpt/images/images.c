@@ -4,7 +4,6 @@
  * are bounded, sizes must fit the free space, and each file has a checksum. I/O times out after
  * IO_TIMEOUT_MS, except while the receiver waits for images that are still being written.
  */
-#include <dirent.h>
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -25,6 +24,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/images/compress.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 
 #define MAGIC	      "SSICKPT2"
 #define NAME_MAX_LEN  200
@@ -506,13 +506,8 @@ typedef void entry_fn(int dir, const char *name, void *arg);
 
 static void each_entry(DIR *d, entry_fn *fn, void *arg)
 {
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-			fn(dirfd(d), e->d_name, arg);
-	if (d)
-		closedir(d);
+	dir_each(e, d)
+		fn(e.dir, e.name, arg);
 }
 
 static void each_file(const char *dir, entry_fn *fn, void *arg)

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Directory layout of pre-copy iterations, which are chained by CRIU's "parent" symlinks. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "ckpt/images/images.h"
+#include "userland/lib/util/dirs.h"
 
 void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round)
 {
@@ -45,19 +45,14 @@ int ckpt_round_link(const char *dir, unsigned int round, unsigned int before)
 void ckpt_round_blank(const char *dir, unsigned int round)
 {
 	char path[PATH_MAX];
-	struct dirent *e;
-	DIR *d;
 
 	ckpt_round_path(path, sizeof(path), dir, round);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		int fd = strncmp(e->d_name, "pages-", 6) == 0 || strncmp(e->d_name, "data-", 5) == 0
-				 ? openat(dirfd(d), e->d_name, O_WRONLY | O_TRUNC | O_CLOEXEC | O_NOFOLLOW)
+	dir_each(e, opendir(path)) {
+		int fd = strncmp(e.name, "pages-", 6) == 0 || strncmp(e.name, "data-", 5) == 0
+				 ? openat(e.dir, e.name, O_WRONLY | O_TRUNC | O_CLOEXEC | O_NOFOLLOW)
 				 : -1;
 
 		if (fd >= 0)
 			close(fd);
 	}
-	if (d)
-		closedir(d);
 }

@@ -4,8 +4,6 @@
  * file; the files of its pre-copy iterations (store_incremental.c) are listed separately. A version gets its
  * number only when it is complete and on disk. It is treated as untrusted input when read back.
  */
-#include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -21,6 +19,8 @@
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/manifest.h"
@@ -94,24 +94,20 @@ static bool is_number(const char *name)
 int ckpt_check_dir(const char *dir, unsigned int *number, char error[CKPT_ERROR_MAX])
 {
 	int err = check_checkpoint_dir(dir, error);
-	DIR *d = err ? NULL : opendir(dir);
-	struct dirent *e;
 
 	*number = 1;
-	while (!err && d && (e = readdir(d))) {
-		unsigned int n = is_number(e->d_name) ? (unsigned int)atoi(e->d_name) : 0;
+	dir_each(e, err ? NULL : opendir(dir)) {
+		unsigned int n = is_number(e.name) ? (unsigned int)atoi(e.name) : 0;
 
-		if (e->d_name[0] == '.' || strcmp(e->d_name, "lost+found") == 0)
+		if (e.name[0] == '.' || strcmp(e.name, "lost+found") == 0)
 			continue;
 		if (!n)
-			err = fail(error, -ENOTEMPTY,
-				   "%s is not empty: %s is not a checkpoint; choose another directory", dir,
-				   e->d_name);
-		else if (n >= *number)
+			return fail(error, -ENOTEMPTY,
+				    "%s is not empty: %s is not a checkpoint; choose another directory", dir,
+				    e.name);
+		if (n >= *number)
 			*number = n + 1;
 	}
-	if (d)
-		closedir(d);
 	return err;
 }
 
@@ -312,11 +308,9 @@ void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned 
 {
 	/* newest versions seen so far, in descending order */
 	unsigned int *kept = calloc(keep, sizeof(*kept));
-	DIR *d = kept ? opendir(dir) : NULL;
-	struct dirent *e;
 
-	while (d && (e = readdir(d))) {
-		unsigned int n = is_number(e->d_name) ? (unsigned int)atoi(e->d_name) : 0;
+	dir_each(e, kept ? opendir(dir) : NULL) {
+		unsigned int n = is_number(e.name) ? (unsigned int)atoi(e.name) : 0;
 
 		if (!n || n > newest || !belongs_to_app(dir, n, app))
 			continue;
@@ -331,8 +325,6 @@ void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned 
 		if (n)
 			remove_version(dir, app, n);
 	}
-	if (d)
-		closedir(d);
 	free(kept);
 }
 
@@ -368,11 +360,10 @@ static bool is_bulk_file(const char *name)
 
 static int link_file(int from, int to, const char *name)
 {
-	char path[KEPT_PATH], fd[64];
+	char path[KEPT_PATH];
 	ssize_t n;
 
-	snprintf(fd, sizeof(fd), "/proc/self/fd/%d", from);
-	n = readlink(fd, path, sizeof(path) - strlen(name) - 2);
+	n = readlink(fd_path(from).text, path, sizeof(path) - strlen(name) - 2);
 	if (n <= 0)
 		return -errno;
 	snprintf(path + n, sizeof(path) - (size_t)n, "/%s", name);

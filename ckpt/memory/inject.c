@@ -25,6 +25,7 @@
 #include "ckpt/task/remote.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/grow.h"
 
@@ -64,16 +65,10 @@ static bool is_seized(const struct threads *all, pid_t tid)
 
 static bool interrupt_new(struct threads *all, pid_t pid)
 {
-	_closedir_ DIR *d = NULL;
-	struct dirent *e;
-	char path[32];
+	proc_each_thread(e, pid) {
+		const pid_t tid = e.number;
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		const pid_t tid = atoi(e->d_name);
-
-		if (!tid || is_seized(all, tid))
+		if (is_seized(all, tid))
 			continue;
 		if (trace(PTRACE_SEIZE, tid, 0, REMOTE_OPTIONS) < 0) {
 			if (errno == ESRCH)
@@ -84,7 +79,7 @@ static bool interrupt_new(struct threads *all, pid_t pid)
 		all->tid[all->n++] = tid;
 		trace(PTRACE_INTERRUPT, tid, 0, 0);
 	}
-	return d;
+	return all->n;
 }
 
 static void on_alarm(int sig)

@@ -13,6 +13,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 #define LIMIT_MS   2000
@@ -107,15 +108,11 @@ static uint64_t user_ticks(const struct busy_thread *t)
 
 static bool has_direct_descriptor(const struct busy_thread *t)
 {
-	_closedir_ DIR *d = NULL;
 	char path[64], text[128];
 	unsigned int flags;
-	struct dirent *e;
 
-	snprintf(path, sizeof(path), "/proc/%d/task/%d/fdinfo", t->pid, t->tid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		snprintf(path, sizeof(path), "fdinfo/%d", atoi(e->d_name));
+	dir_each(e, dir_open_proc(t->tid, "fdinfo")) {
+		snprintf(path, sizeof(path), "fdinfo/%d", e.number);
 		if (read_text(t, path, text, sizeof(text)) &&
 		    sscanf(text, "pos: %*d flags: %o", &flags) == 1 && flags & O_DIRECT)
 			return true;
@@ -147,16 +144,10 @@ static size_t list_busy(const pid_t *pids, struct busy_thread **list)
 	size_t n = 0, size = 0;
 
 	for (; *pids; pids++) {
-		_closedir_ DIR *d = NULL;
-		struct dirent *e;
-		char path[32];
+		proc_each_thread(e, *pids) {
+			struct busy_thread t = {*pids, e.number};
 
-		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
-		d = opendir(path);
-		while (d && (e = readdir(d))) {
-			struct busy_thread t = {*pids, atoi(e->d_name)};
-
-			if (!t.tid || activity_of(&t) == HARMLESS)
+			if (activity_of(&t) == HARMLESS)
 				continue;
 			t.reads = completed_reads(&t);
 			t.user_ticks = user_ticks(&t);

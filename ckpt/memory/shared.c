@@ -20,6 +20,7 @@
 #include "ckpt/memory/tracker_int.h"
 #include "ckpt/memory/view_events.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -247,12 +248,8 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 /* The page tables stay until their processes exit, even after a rollback. */
 static bool can_afford(const struct segment *s)
 {
-	_fclose_ FILE *info = fopen("/proc/meminfo", "re");
-	uint64_t kb = 0;
-	char line[128];
+	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
 
-	while (info && fgets(line, sizeof(line), info) && sscanf(line, "MemAvailable: %" SCNu64, &kb) != 1)
-		;
 	return s->views * (s->file.description.size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
 }
 

@@ -16,6 +16,7 @@
 
 #include "ckpt/events/preload.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 
@@ -35,14 +36,13 @@ static bool consume(int epoll)
 static bool consume_with_byte(int epoll, int fd)
 {
 	_close_ int both = -1;
-	char path[32], byte = 0;
+	char byte = 0;
 	struct stat st;
 	bool consumed;
 
 	if (fstat(fd, &st) < 0 || !S_ISFIFO(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
 		return false;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	both = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+	both = open(fd_path(fd).text, O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	if (both < 0 || write(both, &byte, 1) != 1)
 		return false;
 	consumed = consume(epoll);

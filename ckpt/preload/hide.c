@@ -17,6 +17,7 @@
 #include "ckpt/fastpath/image.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 
@@ -32,11 +33,11 @@ static struct {
 
 pid_t hide_process_of(int dir, const char *rest)
 {
-	char path[32], link[64] = "";
+	char link[64] = "";
 	int pid, end = 0;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", dir);
-	if (readlink(path, link, sizeof(link) - 1) < 0 || sscanf(link, "/proc/%d%n", &pid, &end) != 1)
+	if (readlink(fd_path(dir).text, link, sizeof(link) - 1) < 0 ||
+	    sscanf(link, "/proc/%d%n", &pid, &end) != 1)
 		return 0;
 	return strcmp(link + end, rest) == 0 ? pid : 0;
 }

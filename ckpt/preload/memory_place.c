@@ -28,6 +28,7 @@
 #include "ckpt/preload/plugin.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 #define EXPORTED __attribute__((visibility("default")))
@@ -213,16 +214,10 @@ static bool copy_rseq(pid_t pid, struct rseq_copy *copy, bool write)
 
 static int save_rseq(pid_t pid, struct rseq_copies *all)
 {
-	_closedir_ DIR *d = NULL;
-	struct dirent *e;
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
+	proc_each_thread(e, pid) {
 		struct __ptrace_rseq_configuration rseq = {0};
 
-		trace(PTRACE_GET_RSEQ_CONFIGURATION, atoi(e->d_name), sizeof(rseq), &rseq);
+		trace(PTRACE_GET_RSEQ_CONFIGURATION, e.number, sizeof(rseq), &rseq);
 		if (!rseq.rseq_abi_pointer)
 			continue;
 		all->list = grow(all->list, &all->size, all->n * sizeof(*all->list), sizeof(*all->list));
@@ -230,7 +225,7 @@ static int save_rseq(pid_t pid, struct rseq_copies *all)
 		if (!copy_rseq(pid, &all->list[all->n++], false))
 			return -EFAULT;
 	}
-	return d ? 0 : -errno;
+	return 0;
 }
 
 static long move_ranges(struct remote *r, const struct plan_entry *p)

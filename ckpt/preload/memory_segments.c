@@ -15,6 +15,7 @@
 #include "ckpt/memory/receiver.h"
 #include "ckpt/preload/memory.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 #define EXPORTED    __attribute__((visibility("default")))
 #define SHMEM_IMAGE "pagemap-shmem-%" PRIu64 ".img"
@@ -41,10 +42,8 @@ static size_t anchor_size(const struct memory_segment *s)
 static char *anchor(const struct received_area *area)
 {
 	_close_ int fd = -1;
-	char path[32];
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", area->file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = open(fd_path(area->file).text, O_RDONLY | O_CLOEXEC);
 	return mmap(NULL, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
 }
 

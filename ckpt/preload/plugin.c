@@ -5,7 +5,6 @@
  */
 #include "ckpt/preload/plugin.h"
 
-#include <dirent.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
@@ -19,6 +18,7 @@
 #include "ckpt/preload/peers.h"
 #include "ckpt/task/restore.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 
 #define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
@@ -29,19 +29,12 @@ static void silence_sockets_of(pid_t pid)
 {
 	_close_ int process = pidfd_open(pid, 0);
 	const int on = 1;
-	struct dirent *e;
-	char path[32];
-	DIR *fds;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	fds = opendir(path);
-	while (fds && (e = readdir(fds))) {
-		_close_ int fd = *e->d_name == '.' ? -1 : pidfd_getfd(process, atoi(e->d_name), 0);
+	proc_each_fd(e, pid) {
+		_close_ int fd = pidfd_getfd(process, e.number, 0);
 
 		setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on));
 	}
-	if (fds)
-		closedir(fds);
 }
 
 /*
@@ -50,14 +43,9 @@ static void silence_sockets_of(pid_t pid)
  */
 static void silence_sockets(void)
 {
-	DIR *processes = opendir("/proc");
-	struct dirent *e;
-
-	while (processes && (e = readdir(processes)))
-		if (atoi(e->d_name) > 0 && atoi(e->d_name) != getpid())
-			silence_sockets_of(atoi(e->d_name));
-	if (processes)
-		closedir(processes);
+	proc_each_process(e)
+		if (e.number != getpid())
+			silence_sockets_of(e.number);
 }
 
 /*

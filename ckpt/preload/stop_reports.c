@@ -10,7 +10,6 @@
  * CRIU does not restore a continuation that wait() has yet to report. Such a process is stopped and continued
  * again, and the signals that this causes are consumed in the same way.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <search.h>
@@ -27,6 +26,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 #define STOP_TRIES   10000
@@ -112,17 +112,9 @@ static bool has_stopped(pid_t tid)
 /* Each thread takes part in the pending stop before it can run. */
 static void release_threads(pid_t pid)
 {
-	struct dirent *e;
-	char path[32];
-	DIR *d;
+	proc_each_thread(e, pid) {
+		pid_t tid = e.number;
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		pid_t tid = (pid_t)strtol(e->d_name, NULL, 10);
-
-		if (tid <= 0)
-			continue;
 		blocked_call_resume(tid);
 		if (trace(PTRACE_DETACH, tid, 0, 0) < 0)
 			continue;
@@ -130,8 +122,6 @@ static void release_threads(pid_t pid)
 		for (int i = 0; i < STOP_TRIES && !has_stopped(tid); i++)
 			usleep(STOP_STEP_US);
 	}
-	if (d)
-		closedir(d);
 }
 
 uint64_t pending_signals(pid_t pid)

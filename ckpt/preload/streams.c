@@ -18,6 +18,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/fd_path.h"
 
 static int open_state_file(const char *format, uint32_t number, int flags)
 {
@@ -128,13 +129,11 @@ static int open_end(int any, int flags)
 {
 	bool writes = (flags & O_ACCMODE) == O_WRONLY;
 	_close_ int other = -1;
-	char path[32];
 	int fd;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", any);
 	if (writes)
-		other = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	fd = open(path, (flags & O_ACCMODE) | O_NONBLOCK);
+		other = open(fd_path(any).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	fd = open(fd_path(any).text, (flags & O_ACCMODE) | O_NONBLOCK);
 	return fd >= 0 && fcntl(fd, F_SETFL, flags) == 0 ? fd : -errno;
 }
 

@@ -2,13 +2,12 @@
 /* Index from socket and pipe inodes to the processes that hold them. */
 #include "ckpt/proc/inode_owners.h"
 
-#include <ctype.h>
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "ckpt/proc/fds.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 static void add_holder(void *arg, const struct ckpt_fd *f)
@@ -70,14 +69,9 @@ const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t i
 
 static void scan_others(struct holders *h, const pid_t *pids)
 {
-	DIR *d = opendir("/proc");
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (isdigit(*e->d_name) && !is_among(pids, atoi(e->d_name)))
-			fds_each((pid_t[]){atoi(e->d_name), 0}, add_holder, h);
-	if (d)
-		closedir(d);
+	proc_each_process(e)
+		if (!is_among(pids, e.number))
+			fds_each((pid_t[]){e.number, 0}, add_holder, h);
 	finish_index(h);
 }
 

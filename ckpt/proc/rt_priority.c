@@ -5,12 +5,12 @@
  * frozen (also in the images) and return to SCHED_OTHER when they resume. No list of boosted threads is
  * kept: they are recognised by a combination of policy and priority that no program requests.
  */
-#include <dirent.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "ckpt/processes.h"
+#include "userland/lib/util/dirs.h"
 
 #define PAGE	   4096
 #define WARM_STACK (128 << 10)
@@ -37,19 +37,9 @@ static void boost_thread(pid_t tid, bool on)
 
 void ckpt_rt_priority(const pid_t *pids, bool on)
 {
-	char path[64];
-	struct dirent *e;
-	DIR *d;
-
-	for (; pids && *pids; pids++) {
-		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
-		d = opendir(path);
-		while (d && (e = readdir(d)))
-			if (*e->d_name != '.')
-				boost_thread(atoi(e->d_name), on);
-		if (d)
-			closedir(d);
-	}
+	for (; pids && *pids; pids++)
+		proc_each_thread(e, *pids)
+			boost_thread(e.number, on);
 }
 
 static void prefault_pages(volatile char *room, size_t size)

@@ -4,7 +4,6 @@
  * timer slack, and both the frozen threads (rt_priority.c) and the restoring CRIU are real-time. Without this
  * step, a migrated program would wake up separately for every timer.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,10 +15,13 @@
 #include "ckpt/proc/bound_thread.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 #define THREADS_FILE  "threads"
+#define SLACK_FILE    "/proc/%d/timerslack_ns"
 #define SLACK_DEFAULT 50000 /* the kernel's default, in ns */
 #define WHO_PROCESS   1	    /* IOPRIO_WHO_PROCESS; libc has no header for it */
 #define CLASS_SHIFT   13
@@ -37,39 +39,14 @@ struct threads {
 
 static void each_thread(const pid_t *pids, void (*fn)(void *arg, pid_t tid), void *arg)
 {
-	for (; pids && *pids; pids++) {
-		char path[64];
-		struct dirent *e;
-		DIR *d;
-
-		snprintf(path, sizeof(path), "/proc/%d/task", *pids);
-		d = opendir(path);
-		while (d && (e = readdir(d)))
-			if (*e->d_name != '.')
-				fn(arg, atoi(e->d_name));
-		if (d)
-			closedir(d);
-	}
-}
-
-static FILE *open_slack(pid_t tid, const char *mode)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/timerslack_ns", tid);
-	return fopen(path, mode);
+	for (; pids && *pids; pids++)
+		proc_each_thread(e, *pids)
+			fn(arg, e.number);
 }
 
 static unsigned long slack_of(pid_t tid)
 {
-	unsigned long slack = SLACK_DEFAULT;
-	FILE *f = open_slack(tid, "re");
-
-	if (f && fscanf(f, "%lu", &slack) != 1)
-		slack = SLACK_DEFAULT;
-	if (f)
-		fclose(f);
-	return slack;
+	return value_read("", SLACK_DEFAULT, SLACK_FILE, tid);
 }
 
 static void save_thread(void *arg, pid_t tid)
@@ -104,12 +81,9 @@ static void load_thread(void *arg, pid_t tid)
 	const struct threads *all = arg;
 	const struct thread key = {.inner = fds_inner_pid(tid)};
 	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : NULL;
-	FILE *f = was || !slack_of(tid) ? open_slack(tid, "we") : NULL;
 
-	if (f) {
-		fprintf(f, "%lu", was ? was->slack : SLACK_DEFAULT);
-		fclose(f);
-	}
+	if (was || !slack_of(tid))
+		value_write(was ? was->slack : SLACK_DEFAULT, SLACK_FILE, tid);
 	if (was && was->io >> CLASS_SHIFT > 0)
 		syscall(SYS_ioprio_set, WHO_PROCESS, tid, was->io);
 }

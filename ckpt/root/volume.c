@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "ckpt/root/volume.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/safe_path.h"
 
 #define DEPTH_MAX    128
@@ -23,16 +23,12 @@ struct copy {
 /* Calls `fn` for each entry of the directory `name` in `at`, until it returns a value other than 0. */
 static int each_entry(int at, const char *name, int (*fn)(int dir, const char *name, void *arg), void *arg)
 {
-	int fd = openat(at, name, DIRECTORY), result = 0;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
+	DIR *d = dir_open_at(at, name);
+	int result = d ? 0 : -errno;
 
-	if (!d)
-		return -errno;
-	while (!result && (e = readdir(d)))
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-			result = fn(fd, e->d_name, arg);
-	closedir(d);
+	dir_each(e, d)
+		if ((result = fn(e.dir, e.name, arg)))
+			break;
 	return result;
 }
 

@@ -14,6 +14,7 @@
 #include "userland/lib/kernel/unix_path.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 #define READ_FIRST "try again after the program has read the data"
 
@@ -141,13 +142,12 @@ static void note_unread(struct check *c, const struct ckpt_fd *f)
 /* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
 static bool is_renamed_relative(int fd, int file)
 {
-	char link[32], kernel[PATH_MAX] = "";
+	char kernel[PATH_MAX] = "";
 	struct sockaddr_un bound = {0};
 	socklen_t len = sizeof(bound) - 1;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
 	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
-	    readlink(link, kernel, sizeof(kernel) - 1) < 0)
+	    readlink(fd_path(file).text, kernel, sizeof(kernel) - 1) < 0)
 		return false;
 	check_cut_deleted(kernel);
 	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;

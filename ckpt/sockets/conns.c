@@ -17,6 +17,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/conns.h"
 #include "userland/lib/kernel/genl.h"
@@ -63,20 +64,9 @@ static void count_sent(void *arg, const struct ckpt_fd *f)
 {
 	unsigned long inode = f->st.st_ino;
 	struct sent *s = arg;
-	char path[64], line[128];
-	unsigned int n = 0;
-	FILE *info;
 
-	if (!S_ISSOCK(f->st.st_mode) || !s->n || !bsearch(&inode, s->sockets, s->n, sizeof(inode), by_inode))
-		return;
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
-	info = fopen(path, "re");
-	while (info && fgets(line, sizeof(line), info))
-		if (sscanf(line, "scm_fds: %u", &n) == 1)
-			break;
-	if (info)
-		fclose(info);
-	s->fds += n;
+	if (S_ISSOCK(f->st.st_mode) && s->n && bsearch(&inode, s->sockets, s->n, sizeof(inode), by_inode))
+		s->fds += value_read("scm_fds:", 0, "/proc/%d/fdinfo/%d", f->pid, f->fd);
 }
 
 static int refuse_sent(struct sent *s, char error[CKPT_ERROR_MAX])

@@ -11,7 +11,6 @@
  */
 #include "ckpt/sockets/windows.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -28,6 +27,7 @@
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 /* ---- finding closed windows in the images ---- */
@@ -69,23 +69,19 @@ static bool was_closed(int dir, const char *name)
  */
 static pid_t *pids_if_window_closed(const char *images)
 {
-	DIR *d = opendir(images);
 	size_t n = 0, size = 0;
 	bool closed = false;
 	pid_t *pids = NULL;
-	struct dirent *e;
 	unsigned int id;
 	int end;
 
-	while (d && (e = readdir(d))) {
+	dir_each(e, opendir(images)) {
 		pids = grow(pids, &size, n * sizeof(*pids), 2 * sizeof(*pids));
-		if (sscanf(e->d_name, "ids-%d.img%n", &pids[n], &end) == 1 && !e->d_name[end])
+		if (sscanf(e.name, "ids-%d.img%n", &pids[n], &end) == 1 && !e.name[end])
 			n++;
-		else if (!closed && sscanf(e->d_name, "tcp-stream-%x.img%n", &id, &end) == 1)
-			closed = was_closed(dirfd(d), e->d_name);
+		else if (!closed && sscanf(e.name, "tcp-stream-%x.img%n", &id, &end) == 1)
+			closed = was_closed(e.dir, e.name);
 	}
-	if (d)
-		closedir(d);
 	if (closed)
 		pids[n] = 0;
 	else

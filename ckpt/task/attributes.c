@@ -9,6 +9,7 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
 /* Older headers lack these constants. */
@@ -69,12 +70,7 @@ SETTER(set_amx, SYS_arch_prctl, ARCH_REQUEST_FEATURE, FEATURE_AMX)
 
 static long set_dump_filter(struct remote *r, const struct task_thread *was, __u64 value)
 {
-	_close_ int fd = -1;
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/coredump_filter", r->tid);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	return fd < 0 || dprintf(fd, "%#llx", value) < 0 ? -errno : 0;
+	return value_write(value, "/proc/%d/coredump_filter", r->tid);
 }
 
 /* The kernel always allocates the lowest free key, so the unused keys in between are freed afterwards. */

@@ -6,7 +6,6 @@
  */
 #include "leftovers.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -34,6 +33,7 @@
 #include "userland/lib/proto/away_ports.h"
 #include "userland/lib/proto/fence_record.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/bpf/dip_module.h"
 #include "userland/netd/host/hold/hold.h"
@@ -233,26 +233,20 @@ static void remove_modules(void)
 /* Migration images use up memory (tmpfs), and stale sockets would be mistaken for supervisors. */
 static void remove_files(const char *dir, bool dead_sockets)
 {
-	_closedir_ DIR *d = opendir(dir);
-	struct dirent *e;
-
-	while (d && (e = readdir(d))) {
+	dir_each(e, opendir(dir)) {
 		struct sockaddr_un sa = {.sun_family = AF_UNIX};
 		_close_ int fd = -1;
 		char path[PATH_MAX];
 
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
-			continue;
-		snprintf(path, sizeof(path), "%s/%s", dir, e->d_name);
-		if (e->d_type == DT_DIR && !dead_sockets)
+		snprintf(path, sizeof(path), "%s/%s", dir, e.name);
+		if (e.type == DT_DIR && !dead_sockets)
 			remove_files(path, false);
 		fd = dead_sockets ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
 		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.100s", path);
 		if (fd < 0 || (connect(fd, (struct sockaddr *)&sa, sizeof(sa)) && errno == ECONNREFUSED))
 			remove(path);
 	}
-	if (d)
-		rmdir(dir);
+	rmdir(dir);
 }
 
 static void remove_bearer(void)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* Help, shell completion and "did you mean" suggestions for netctl, all generated from the command table. */
-#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
@@ -261,14 +261,8 @@ static void offer_names(const char *cmd, const char *field, const char *word)
 
 static void offer_interfaces(const char *word)
 {
-	DIR *d = opendir("/sys/class/net");
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (e->d_name[0] != '.')
-			offer(e->d_name, strlen(e->d_name), word);
-	if (d)
-		closedir(d);
+	dir_each(e, opendir("/sys/class/net"))
+		offer(e.name, strlen(e.name), word);
 }
 
 static void offer_value(enum value_kind kind, const char *choices, const char *word)

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/appfiles/data_dirs.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -13,6 +12,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/dirs.h"
 
 bool data_dirs_overlap(const char *a, const char *b)
 {
@@ -82,18 +82,13 @@ static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 
 bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
 {
-	DIR *d = opendir(SUPERVISOR_LOCKS);
-	struct dirent *e;
-	bool taken = false;
-
-	while (d && !taken && (e = readdir(d))) {
-		taken = *e->d_name != '.' && strcmp(e->d_name, app) != 0 &&
-			lists_overlapping_dir(dirfd(d), e->d_name, dir) && supervisor_alive(e->d_name);
-		snprintf(name, NAME_MAX + 1, "%s", e->d_name);
+	dir_each(e, opendir(SUPERVISOR_LOCKS)) {
+		snprintf(name, NAME_MAX + 1, "%s", e.name);
+		if (*name != '.' && strcmp(name, app) != 0 && lists_overlapping_dir(e.dir, name, dir) &&
+		    supervisor_alive(name))
+			return true;
 	}
-	if (d)
-		closedir(d);
-	return taken;
+	return false;
 }
 
 bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX])

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/appfiles/data_users.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/fanotify.h>
@@ -12,32 +11,9 @@
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 
 #define LINK_SIZE 96 /* for a path below /proc/PID */
-
-typedef bool number_fn(void *arg, pid_t pid, int number);
-
-/* Calls fn for each numeric entry of a directory, until fn returns true. */
-static bool any_number(const char *path, number_fn *fn, void *arg, pid_t pid)
-{
-	DIR *d = opendir(path);
-	struct dirent *e;
-	bool found = false;
-
-	while (d && !found && (e = readdir(d)))
-		found = *e->d_name >= '0' && *e->d_name <= '9' && fn(arg, pid, atoi(e->d_name));
-	if (d)
-		closedir(d);
-	return found;
-}
-
-static bool any_fd(pid_t pid, number_fn *fn, void *arg)
-{
-	char path[LINK_SIZE];
-
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	return any_number(path, fn, arg, pid);
-}
 
 static struct procfs open_fdinfo(pid_t pid, int fd)
 {
@@ -112,12 +88,16 @@ static bool may_write(const char *link, pid_t pid, int fd)
 	return stat_cached(link, 0, &sx) == 0 && S_ISDIR(sx.stx_mode);
 }
 
-static bool fd_uses(void *search, pid_t pid, int fd)
+static bool fd_uses(const struct search *s, pid_t pid)
 {
 	char link[LINK_SIZE], name[PATH_MAX];
 
-	snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, fd);
-	return read_path(link, name) && may_write(link, pid, fd) && is_inside(search, pid, name);
+	proc_each_fd(e, pid) {
+		snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, e.number);
+		if (read_path(link, name) && may_write(link, pid, e.number) && is_inside(s, pid, name))
+			return true;
+	}
+	return false;
 }
 
 static bool mapping_uses(const struct search *s, pid_t pid)
@@ -131,16 +111,15 @@ static bool mapping_uses(const struct search *s, pid_t pid)
 	return false;
 }
 
-static bool process_uses(void *search, pid_t unused, int pid)
+static bool process_uses(struct search *s, pid_t pid)
 {
 	char link[LINK_SIZE], cwd[PATH_MAX];
-	struct search *s = search;
 
 	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
 	if (read_path(link, cwd) && is_inside(s, pid, cwd))
 		snprintf(s->user->reason, sizeof(s->user->reason),
 			 "this is the working directory of process %d (%.16s)", pid, procfs_stat(pid).comm);
-	else if (any_fd(pid, fd_uses, s) || mapping_uses(s, pid))
+	else if (fd_uses(s, pid) || mapping_uses(s, pid))
 		snprintf(s->user->reason, sizeof(s->user->reason),
 			 "process %d (%.16s) uses files in this directory", pid, procfs_stat(pid).comm);
 	else
@@ -152,8 +131,12 @@ bool data_user_find(const char *dir, struct data_user *user)
 {
 	struct search s = {.user = user};
 
-	return stat_cached(dir, AT_SYMLINK_NOFOLLOW, &s.dir) == 0 && S_ISDIR(s.dir.stx_mode) &&
-	       any_number("/proc", process_uses, &s, 0);
+	if (stat_cached(dir, AT_SYMLINK_NOFOLLOW, &s.dir) < 0 || !S_ISDIR(s.dir.stx_mode))
+		return false;
+	proc_each_process(e)
+		if (process_uses(&s, e.number))
+			return true;
+	return false;
 }
 
 /* ---- fanotify marks ---- */
@@ -170,15 +153,14 @@ static unsigned int hex_field(const char *line, const char *key)
 	return at ? (unsigned int)strtoul(at + strlen(key), NULL, 16) : 0;
 }
 
-static bool add_group(void *marks, pid_t pid, int fd)
+static void add_group(struct marks *m, pid_t pid, int fd)
 {
 	char link[LINK_SIZE], name[32] = "";
 	_procfs_ struct procfs info = {0};
-	struct marks *m = marks;
 
 	snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, fd);
 	if (readlink(link, name, sizeof(name) - 1) < 0 || strcmp(name, "anon_inode:[fanotify]") != 0)
-		return false;
+		return;
 	info = open_fdinfo(pid, fd);
 	while (procfs_next_line(&info)) {
 		unsigned int mount = hex_field(info.line, "fanotify mnt_id:");
@@ -186,12 +168,12 @@ static bool add_group(void *marks, pid_t pid, int fd)
 		if ((mount ? procfs_mount_device(pid, mount) : hex_field(info.line, " sdev:")) == m->device)
 			m->mask |= hex_field(info.line, " mask:");
 	}
-	return false;
 }
 
-static bool add_process(void *marks, pid_t unused, int pid)
+static void add_process(struct marks *m, pid_t pid)
 {
-	return any_fd(pid, add_group, marks);
+	proc_each_fd(e, pid)
+		add_group(m, pid, e.number);
 }
 
 enum data_watch data_watch_find(const pid_t *pids, const char *dir)
@@ -203,9 +185,10 @@ enum data_watch data_watch_find(const pid_t *pids, const char *dir)
 		return DATA_UNWATCHED;
 	m.device = procfs_mount_device(0, sx.stx_mnt_id);
 	if (!pids)
-		any_number("/proc", add_process, &m, 0);
+		proc_each_process(e)
+			add_process(&m, e.number);
 	for (; pids && *pids; pids++)
-		add_process(&m, 0, *pids);
+		add_process(&m, *pids);
 	if (m.mask & (FAN_OPEN_PERM | FAN_ACCESS_PERM))
 		return DATA_READS_GUARDED;
 	return m.mask & (FAN_OPEN | FAN_ACCESS | FAN_CLOSE_NOWRITE) ? DATA_READS_REPORTED : DATA_UNWATCHED;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 
 bool file_lock_parse(const char *line, struct file_lock *l)
 {
@@ -49,15 +50,13 @@ bool file_lock_load(json_t *o, struct file_lock *l)
 static int open_regular(const char *path)
 {
 	_close_ int at = open(path, O_PATH | O_CLOEXEC);
-	char again[64];
 	struct stat st;
 	int fd;
 
 	if (at < 0 || fstat(at, &st) < 0 || !S_ISREG(st.st_mode))
 		return -1;
-	snprintf(again, sizeof(again), "/proc/self/fd/%d", at);
-	fd = open(again, O_RDWR | O_NONBLOCK | O_CLOEXEC);
-	return fd < 0 ? open(again, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : fd;
+	fd = open(fd_path(at).text, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+	return fd < 0 ? open(fd_path(at).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : fd;
 }
 
 bool file_lock_taken(const char *path, const struct file_lock *l)

@@ -17,6 +17,8 @@
 #include <sys/xattr.h>
 #include <time.h>
 
+#include "userland/lib/util/fd_path.h"
+
 #define MADE_MARK     "trusted.netssi.made"
 #define MADE_MARK_MAX 80
 
@@ -38,10 +40,7 @@ static inline bool made_mark_read(const char *path, struct made_mark *m)
 /* Like made_mark_read(), for an fd, which may be an O_PATH fd. */
 static inline bool made_mark_read_fd(int fd, struct made_mark *m)
 {
-	char link[64];
-
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return made_mark_read(link, m);
+	return made_mark_read(fd_path(fd).text, m);
 }
 
 /*
@@ -77,20 +76,14 @@ static inline bool made_app_is(const char *path, const char *app)
 
 static inline bool made_app_is_fd(int fd, const char *app)
 {
-	char link[64];
-
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return made_app_is(link, app);
+	return made_app_is(fd_path(fd).text, app);
 }
 
 /* `fd` may be an O_PATH fd. */
 static inline void made_app_set(int fd, const char *app)
 {
-	char link[64];
-
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	if (*app && !made_app_is(link, app))
-		setxattr(link, MADE_APP, app, strlen(app), 0);
+	if (*app && !made_app_is(fd_path(fd).text, app))
+		setxattr(fd_path(fd).text, MADE_APP, app, strlen(app), 0);
 }
 
 #endif

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/image/layers.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
@@ -11,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/remove_tree.h"
 
 #define OWNER	    "owner"
@@ -91,17 +91,13 @@ void image_scratch_release(struct image_scratch *s)
 
 static void each_directory(void (*fn)(char *dir, void *arg), void *arg)
 {
-	DIR *d = opendir(IMAGE_LAYERS);
 	char dir[sizeof(IMAGE_LAYERS) + NAME_MAX + 1];
-	struct dirent *e;
 
-	while (d && (e = readdir(d))) {
-		snprintf(dir, sizeof(dir), IMAGE_LAYERS "/%s", e->d_name);
-		if (*e->d_name != '.' && strcmp(e->d_name, "lost+found") != 0)
+	dir_each(e, opendir(IMAGE_LAYERS)) {
+		snprintf(dir, sizeof(dir), IMAGE_LAYERS "/%s", e.name);
+		if (*e.name != '.' && strcmp(e.name, "lost+found") != 0)
 			fn(dir, arg);
 	}
-	if (d)
-		closedir(d);
 }
 
 static void sweep_one(char *dir, void *arg)

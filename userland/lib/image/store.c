@@ -11,6 +11,7 @@
 
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/safe_path.h"
 
@@ -78,10 +79,9 @@ int image_store_create(void)
 
 static int link_unnamed(int fd, const char *path)
 {
-	char own[32];
-
-	snprintf(own, sizeof(own), "/proc/self/fd/%d", fd);
-	return linkat(AT_FDCWD, own, AT_FDCWD, path, AT_SYMLINK_FOLLOW) < 0 && errno != EEXIST ? -errno : 0;
+	return linkat(AT_FDCWD, fd_path(fd).text, AT_FDCWD, path, AT_SYMLINK_FOLLOW) < 0 && errno != EEXIST
+		       ? -errno
+		       : 0;
 }
 
 static bool has_content(const char *path, int fd)

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/kernel/nested_pids.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/pidfd.h>
 
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
 int inherit_fd_lookup_id(const char *key) __attribute__((weak)); /* CRIU exports this to plugins */
@@ -38,18 +38,6 @@ static void add(struct table *t, pid_t from, pid_t to)
 	t->pair[t->n++] = (struct pair){from, to};
 }
 
-static void each_id(const char *dir, void (*fn)(pid_t id))
-{
-	DIR *d = opendir(dir);
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (atoi(e->d_name) > 0)
-			fn(atoi(e->d_name));
-	if (d)
-		closedir(d);
-}
-
 static void add_thread(pid_t outer)
 {
 	pid_t inner = (pid_t)procfs_status(outer, "NSpid", 1, 0);
@@ -60,18 +48,12 @@ static void add_thread(pid_t outer)
 	add(&to_outer, inner, outer);
 }
 
-static void add_process(pid_t outer)
-{
-	char dir[32];
-
-	snprintf(dir, sizeof(dir), "/proc/%d/task", outer);
-	each_id(dir, add_thread);
-}
-
 static void read_tables(void)
 {
 	to_inner.n = to_outer.n = 0;
-	each_id("/proc", add_process);
+	proc_each_process(process)
+		proc_each_thread(thread, process.number)
+			add_thread(thread.number);
 	if (!to_inner.n)
 		return;
 	qsort(to_inner.pair, to_inner.n, sizeof(struct pair), by_from);

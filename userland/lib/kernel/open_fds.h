@@ -7,7 +7,6 @@
 #ifndef SSI_OPEN_FDS_H
 #define SSI_OPEN_FDS_H
 
-#include <dirent.h>
 #include <linux/kcmp.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/dirs.h"
 
 /* `shared` is true if the other process has the same open file under the same number. */
 typedef void open_fds_fn(void *arg, int fd, bool shared);
@@ -61,19 +61,10 @@ static inline bool open_fds_probe(pid_t pid, pid_t other, open_fds_fn *fn, void 
 /* Calls fn for each fd of `pid`, in ascending order. `other` may be 0. */
 static inline void open_fds_each(pid_t pid, pid_t other, open_fds_fn *fn, void *arg)
 {
-	struct dirent *e;
-	char path[64];
-	DIR *d;
-
 	if (other && open_fds_probe(pid, other, fn, arg))
 		return;
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d)))
-		if (*e->d_name != '.')
-			fn(arg, atoi(e->d_name), other && open_fds_same(other, pid, atoi(e->d_name)));
-	if (d)
-		closedir(d);
+	proc_each_fd(e, pid)
+		fn(arg, e.number, other && open_fds_same(other, pid, e.number));
 }
 
 #endif

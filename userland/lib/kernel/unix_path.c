@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/kernel/unix_path.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stdbool.h>
@@ -15,6 +14,8 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fd_path.h"
 
 #define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
 
@@ -27,11 +28,9 @@ int unix_path_open(int sock)
 
 static bool path_of(int fd, char path[PATH_MAX])
 {
-	char link[32];
 	ssize_t n;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	n = readlink(link, path, PATH_MAX - NAME_MAX - 2);
+	n = readlink(fd_path(fd).text, path, PATH_MAX - NAME_MAX - 2);
 	path[n > 0 ? n : 0] = '\0';
 	return *path == '/';
 }
@@ -67,17 +66,11 @@ static bool join(int dir, const char *name, char path[PATH_MAX])
 
 static bool find_link(int dir, const struct stat *file, char path[PATH_MAX])
 {
-	int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	bool found = false;
-	struct dirent *e;
-
-	while (d && !found && (e = readdir(d)))
-		found = (e->d_type == DT_SOCK || e->d_type == DT_UNKNOWN) && is_file(dir, e->d_name, file) &&
-			join(dir, e->d_name, path);
-	if (d)
-		closedir(d);
-	return found;
+	dir_each(e, dir_open_at(dir, "."))
+		if ((e.type == DT_SOCK || e.type == DT_UNKNOWN) && is_file(dir, e.name, file) &&
+		    join(dir, e.name, path))
+			return true;
+	return false;
 }
 
 /* Searches for the file in the parent directory of `name`, which is resolved within `root`. */

@@ -6,7 +6,6 @@
  */
 #include "freeze_watch.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
@@ -19,6 +18,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -64,15 +64,11 @@ static struct freeze_watch *pauses;
 static unsigned long long dir_bytes(const char *path)
 {
 	unsigned long long bytes = 0;
-	DIR *d = opendir(path);
-	struct dirent *e;
 	struct stat st;
 
-	while (d && (e = readdir(d)))
-		if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode))
+	dir_each(e, opendir(path))
+		if (fstatat(e.dir, e.name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode))
 			bytes += (unsigned long long)st.st_size + 1;
-	if (d)
-		closedir(d);
 	return bytes;
 }
 

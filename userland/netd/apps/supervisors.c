@@ -5,7 +5,6 @@
  */
 #include "supervisors.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <search.h>
@@ -23,6 +22,7 @@
 #include <uv.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
@@ -423,14 +423,9 @@ static void dir_changed(uv_fs_event_t *h, const char *file, int events, int stat
 
 static void dir_scan(struct supervisors *ks)
 {
-	DIR *d = opendir(SUPERVISOR_DIR);
-	struct dirent *e;
-
-	while (d && (e = readdir(d)))
-		if (*e->d_name != '.' && strlen(e->d_name) <= APP_NAME_MAX)
-			supervisors_connect(ks, e->d_name);
-	if (d)
-		closedir(d);
+	dir_each(e, opendir(SUPERVISOR_DIR))
+		if (*e.name != '.' && strlen(e.name) <= APP_NAME_MAX)
+			supervisors_connect(ks, e.name);
 }
 
 int supervisors_start(struct netd *n, const struct supervisor_events *events, void *arg,

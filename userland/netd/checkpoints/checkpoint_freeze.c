@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
@@ -181,15 +182,7 @@ const struct step checkpoint_thaw = {.begin = thaw, .what = "cannot resume the a
  */
 static uint64_t dirty_bytes(void)
 {
-	FILE *f = fopen("/proc/meminfo", "re");
-	unsigned long long kib = 0;
-	char line[128];
-
-	while (f && fgets(line, sizeof(line), f) && sscanf(line, "Dirty: %llu", &kib) != 1)
-		;
-	if (f)
-		fclose(f);
-	return (uint64_t)kib << 10;
+	return value_read("Dirty:", 0, "/proc/meminfo") << 10;
 }
 
 static bool seal(void *arg)

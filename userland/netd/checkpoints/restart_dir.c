@@ -2,8 +2,6 @@
 /* Validates the ownership, manifest and images of a checkpoint directory. */
 #include "restart_dir.h"
 
-#include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -13,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/sets/objects.h"
 #include "userland/lib/proto/manifest.h"
@@ -59,21 +58,16 @@ static bool examine_owner(struct restart_dir *d, const char *dir)
 static bool examine_versions(struct restart_dir *d)
 {
 	char manifest[RESTART_DIR_MAX + 32];
-	struct dirent *e;
-	DIR *all;
 
 	snprintf(manifest, sizeof(manifest), "%s/" CKPT_MANIFEST, d->path);
 	snprintf(d->from, sizeof(d->from), "%s", d->path);
 	d->version = (unsigned int)atoi(strrchr(d->path, '/') + 1);
 	if (access(manifest, F_OK) == 0)
 		return true;
-	all = opendir(d->path);
 	d->version = 0;
-	while (all && (e = readdir(all)))
-		if (isdigit((unsigned char)e->d_name[0]) && (unsigned int)atoi(e->d_name) > d->version)
-			d->version = (unsigned int)atoi(e->d_name);
-	if (all)
-		closedir(all);
+	dir_each(e, opendir(d->path))
+		if (e.number > (int)d->version)
+			d->version = (unsigned int)e.number;
 	if (!d->version)
 		return reject(d, "create one with `netctl checkpoint APP DIR`",
 			      "%.300s contains no checkpoint", d->path);

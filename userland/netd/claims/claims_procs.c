@@ -6,7 +6,6 @@
  */
 #include "claims_int.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +16,7 @@
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/util/dirs.h"
 
 #define LIST_MS	     2 /* sock_diag lists a listener shortly after its event */
 #define DEPTH_MAX    8
@@ -27,18 +27,15 @@
 /* Returns true if the cgroup `id` (the inode number of its directory) is at or below `path`. */
 static bool group_below(const char *path, uint64_t id, int depth)
 {
-	_closedir_ DIR *dir = NULL;
 	char sub[PATH_MAX];
-	struct dirent *e;
 	struct stat st;
 
 	if (!stat(path, &st) && st.st_ino == id)
 		return true;
-	dir = depth < DEPTH_MAX ? opendir(path) : NULL;
-	while (dir && (e = readdir(dir))) {
-		if (e->d_type != DT_DIR || e->d_name[0] == '.')
+	dir_each(e, depth < DEPTH_MAX ? opendir(path) : NULL) {
+		if (e.type != DT_DIR || e.name[0] == '.')
 			continue;
-		if (snprintf(sub, sizeof(sub), "%s/%s", path, e->d_name) < (int)sizeof(sub) &&
+		if (snprintf(sub, sizeof(sub), "%s/%s", path, e.name) < (int)sizeof(sub) &&
 		    group_below(sub, id, depth + 1))
 			return true;
 	}
@@ -61,18 +58,15 @@ static bool scope_name(const char *dir, char app[APP_NAME_MAX])
 static bool app_of_group(uint64_t id, char app[APP_NAME_MAX])
 {
 	const char *root = cgroup_root();
-	_closedir_ DIR *dir = NULL;
 	char slice[PATH_MAX], path[PATH_MAX];
-	struct dirent *e;
 
 	if (!root || !id)
 		return false;
 	snprintf(slice, sizeof(slice), "%.3000s/" NETD_CGROUP, root);
-	dir = opendir(slice);
-	while (dir && (e = readdir(dir))) {
-		if (!scope_name(e->d_name, app))
+	dir_each(e, opendir(slice)) {
+		if (!scope_name(e.name, app))
 			continue;
-		if (snprintf(path, sizeof(path), "%s/%s", slice, e->d_name) < (int)sizeof(path) &&
+		if (snprintf(path, sizeof(path), "%s/%s", slice, e.name) < (int)sizeof(path) &&
 		    group_below(path, id, 0))
 			return true;
 	}

@@ -8,7 +8,6 @@
  */
 #include "claims_int.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -21,6 +20,7 @@
 
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/reuseport.h"
@@ -62,24 +62,19 @@ static struct listed *find_unreferenced(struct list *l, uint64_t inode)
 /* Called for each socket of a process, but scans every process only once. */
 static void holder_fn(void *arg, int pid, uint32_t inode)
 {
-	_closedir_ DIR *dir = NULL;
 	struct list *l = arg;
 	struct listed *s;
-	struct dirent *e;
-	char path[64];
 	struct stat st;
 
 	if (pid == l->pid)
 		return;
 	l->pid = pid;
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	dir = opendir(path);
-	while (dir && (e = readdir(dir))) {
-		if (fstatat(dirfd(dir), e->d_name, &st, 0) || !S_ISSOCK(st.st_mode))
+	proc_each_fd(e, pid) {
+		if (fstatat(e.dir, e.name, &st, 0) || !S_ISSOCK(st.st_mode))
 			continue;
 		s = find_unreferenced(l, st.st_ino);
 		if (s)
-			s->fd = fd_of(pid, atoi(e->d_name));
+			s->fd = fd_of(pid, e.number);
 	}
 }
 

@@ -7,12 +7,12 @@
  */
 #include "datapath_int.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/dirs.h"
 #include "userland/netd/datapath/director/front.h"
 #include "ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
@@ -226,17 +226,15 @@ bool vips_use_link(const struct datapath *dp, const char *ifname)
 static void detach_unused(struct datapath *dp)
 {
 	static const char *const prefix[] = {"xdp-", "in-", "out-"};
-	_closedir_ DIR *dir = opendir(NETD_BPF_DIR "/links");
-	struct dirent *e;
 
-	while (dir && (e = readdir(dir))) {
-		dip_link_name(e->d_name);
+	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
+		dip_link_name(e.name);
 		for (size_t i = 0; i < sizeof(prefix) / sizeof(prefix[0]); i++) {
 			size_t n = strlen(prefix[i]);
 
-			if (!strncmp(e->d_name, prefix[i], n) && !vips_use_link(dp, e->d_name + n) &&
-			    (i || vips_xdp_may_end(dp, e->d_name + n)))
-				dip_bpf_detach(dp->bpf, e->d_name);
+			if (!strncmp(e.name, prefix[i], n) && !vips_use_link(dp, e.name + n) &&
+			    (i || vips_xdp_may_end(dp, e.name + n)))
+				dip_bpf_detach(dp->bpf, e.name);
 		}
 	}
 	vips_hooks_detach_unused(dp);

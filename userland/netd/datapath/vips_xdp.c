@@ -16,7 +16,6 @@
 #include "datapath_int.h"
 
 #include <bpf/libbpf.h>
-#include <dirent.h>
 #include <errno.h>
 #include <linux/ethtool.h>
 #include <linux/if_link.h>
@@ -28,6 +27,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
 
@@ -160,15 +160,12 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 /* Finds an interface whose XDP program waits to be detached, because it has no VIP or now uses the module. */
 static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 {
-	_closedir_ DIR *dir = opendir(NETD_BPF_DIR "/links");
-	struct dirent *e;
-
-	while (dir && (e = readdir(dir))) {
-		dip_link_name(e->d_name);
-		if (strncmp(e->d_name, "xdp-", 4) || vips_hooks_are_bpf(dp, e->d_name + 4) ||
-		    vips_xdp_may_end(dp, e->d_name + 4))
+	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
+		dip_link_name(e.name);
+		if (strncmp(e.name, "xdp-", 4) || vips_hooks_are_bpf(dp, e.name + 4) ||
+		    vips_xdp_may_end(dp, e.name + 4))
 			continue;
-		snprintf(ifname, IFNAMSIZ, "%s", e->d_name + 4);
+		snprintf(ifname, IFNAMSIZ, "%s", e.name + 4);
 		return true;
 	}
 	return false;

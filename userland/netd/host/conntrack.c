@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/kernel/nl.h"
 
@@ -125,15 +126,7 @@ static int forget_found(struct nl *nl, const struct ipaddr *vip, const struct fo
  */
 static bool any_tracked(void)
 {
-	FILE *f = fopen(IN_USE, "re");
-	unsigned int n = 0;
-
-	if (!f)
-		return false;
-	if (fscanf(f, "%u", &n) != 1)
-		n = 1;
-	fclose(f);
-	return n > 0;
+	return value_read("", 0, IN_USE) > 0;
 }
 
 int conntrack_forget(const struct ipaddr *vip, bool (*forget)(void *arg, uint8_t proto, uint16_t port),

@@ -6,7 +6,6 @@
 #include "sockdiag.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <linux/inet_diag.h>
@@ -20,6 +19,7 @@
 #include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/sock_diag.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/kernel/nl.h"
 
@@ -372,9 +372,7 @@ void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg)
 void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *fn, void *arg)
 {
 	_fclose_ FILE *f = NULL;
-	_closedir_ DIR *dir = NULL;
 	char path[PATH_MAX];
-	struct dirent *e;
 	int pid;
 
 	if (snprintf(path, sizeof(path), "%s/cgroup.procs", cgroup) >= (int)sizeof(path))
@@ -383,11 +381,10 @@ void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *f
 	while (f && fscanf(f, "%d", &pid) == 1)
 		if (pid > 0)
 			sockets_of(pid, below, fn, arg);
-	dir = opendir(cgroup);
-	while (dir && (e = readdir(dir))) {
-		if (e->d_type != DT_DIR || e->d_name[0] == '.')
+	dir_each(e, opendir(cgroup)) {
+		if (e.type != DT_DIR || e.name[0] == '.')
 			continue;
-		if (snprintf(path, sizeof(path), "%s/%s", cgroup, e->d_name) < (int)sizeof(path))
+		if (snprintf(path, sizeof(path), "%s/%s", cgroup, e.name) < (int)sizeof(path))
 			sockdiag_holders_below(path, below, fn, arg);
 	}
 }

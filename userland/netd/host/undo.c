@@ -5,7 +5,6 @@
  */
 #include "undo.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/ethtool.h>
@@ -18,6 +17,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/paths.h"
 
@@ -135,16 +135,11 @@ void undo_link(struct rtnl *r, int index)
 
 void undo_all(struct rtnl *r)
 {
-	DIR *dir = opendir(UNDO_DIR);
-	struct dirent *e;
+	dir_each(e, opendir(UNDO_DIR)) {
+		const char *dot = strchr(e.name, '.');
 
-	while (dir && (e = readdir(dir))) {
-		const char *dot = strchr(e->d_name, '.');
-
-		if (e->d_name[0] != '.' && dot)
+		if (e.name[0] != '.' && dot)
 			undo_link(r, atoi(dot + 1));
 	}
-	if (dir)
-		closedir(dir);
 	rmdir(UNDO_DIR);
 }

@@ -9,7 +9,6 @@
  *
  * Each file is written to a temporary name, fsynced and renamed. Keys are stored separately (keys.h).
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,6 +23,7 @@
 #include "member_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -150,15 +150,9 @@ int member_state_save(struct member *m)
 
 static void remove_files(const char *dir)
 {
-	DIR *d = opendir(dir);
-	struct dirent *e;
-
-	if (!d)
-		return;
-	while ((e = readdir(d)))
-		if (e->d_name[0] != '.')
-			unlinkat(dirfd(d), e->d_name, 0);
-	closedir(d);
+	dir_each(e, opendir(dir))
+		if (e.name[0] != '.')
+			unlinkat(e.dir, e.name, 0);
 }
 
 void member_state_wipe(struct member *m)

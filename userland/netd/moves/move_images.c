@@ -6,7 +6,6 @@
  */
 #include "move_images.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -21,6 +20,7 @@
 #include "move.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/queued.h"
@@ -56,15 +56,10 @@ static void dropped(uv_work_t *work, int status)
 
 static bool any_app_running(void)
 {
-	DIR *d = opendir(SUPERVISOR_DIR);
-	struct dirent *e;
-	bool any = false;
-
-	while (d && !any && (e = readdir(d)))
-		any = *e->d_name != '.';
-	if (d)
-		closedir(d);
-	return any;
+	dir_each(e, opendir(SUPERVISOR_DIR))
+		if (*e.name != '.')
+			return true;
+	return false;
 }
 
 void move_images_mount(void)

@@ -9,6 +9,7 @@
 
 #include "explain_firewall.h"
 #include "explain_local.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
@@ -143,15 +144,7 @@ static void check_application(struct netd *n, const struct vip *v, uint8_t proto
 
 static int rp_filter_of(const char *dev)
 {
-	_fclose_ FILE *f = NULL;
-	char path[128];
-	int value = 0;
-
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/rp_filter", dev);
-	f = fopen(path, "re");
-	if (f && fscanf(f, "%d", &value) != 1)
-		value = 0;
-	return value;
+	return value_read("", 0, "/proc/sys/net/ipv4/conf/%s/rp_filter", dev);
 }
 
 /* IPv4 only; IPv6 has no rp_filter sysctl. */

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Finds the local processes that have the ends of relayed pipes open. */
-#include <ctype.h>
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -11,6 +9,7 @@
 #include <sys/sysmacros.h>
 
 #include "held.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 
 static bool is_pipe(json_t *entry)
@@ -40,23 +39,21 @@ static void record_pipe_owner(json_t *entry, bool writes, int pid)
 }
 
 /* Use cached attributes only, because some fds may refer to files on an unresponsive server. */
-static bool stat_fd_cached(DIR *fds, const char *name, int flags, struct statx *sx)
+static bool stat_fd_cached(const struct dir_entry *e, int flags, struct statx *sx)
 {
-	return statx(dirfd(fds), name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, STATX_BASIC_STATS, sx) ==
+	return statx(e->dir, e->name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, STATX_BASIC_STATS, sx) ==
 	       0;
 }
 
 /* The mode of a /proc/PID/fd symlink reflects the access mode of the open file. */
-static void scan_process_fds(json_t *pipes, DIR *fds, int pid)
+static void scan_process_fds(json_t *pipes, int pid)
 {
 	struct statx sx, link;
-	struct dirent *e;
 	json_t *entry;
 
-	while ((e = readdir(fds))) {
-		entry = stat_fd_cached(fds, e->d_name, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx)
-											: NULL;
-		if (!entry || !stat_fd_cached(fds, e->d_name, AT_SYMLINK_NOFOLLOW, &link))
+	proc_each_fd(e, pid) {
+		entry = stat_fd_cached(&e, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx) : NULL;
+		if (!entry || !stat_fd_cached(&e, AT_SYMLINK_NOFOLLOW, &link))
 			continue;
 		if (link.stx_mode & S_IWUSR)
 			record_pipe_owner(entry, true, pid);
@@ -67,20 +64,9 @@ static void scan_process_fds(json_t *pipes, DIR *fds, int pid)
 
 static void scan_processes(json_t *pipes, int but)
 {
-	DIR *all = opendir("/proc"), *fds;
-	char path[32 + NAME_MAX];
-	struct dirent *e;
-
-	while (all && (e = readdir(all))) {
-		snprintf(path, sizeof(path), "/proc/%s/fd", e->d_name);
-		fds = isdigit(*e->d_name) && atoi(e->d_name) != but ? opendir(path) : NULL;
-		if (fds) {
-			scan_process_fds(pipes, fds, atoi(e->d_name));
-			closedir(fds);
-		}
-	}
-	if (all)
-		closedir(all);
+	proc_each_process(e)
+		if (e.number != but)
+			scan_process_fds(pipes, e.number);
 }
 
 void held_pipes(json_t *entries)

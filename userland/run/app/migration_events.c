@@ -25,6 +25,7 @@
 
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/notice.h"
@@ -61,10 +62,10 @@ static int dup_remote_fd(int pidfd, int fd)
 
 static bool is_eventfd(int fd)
 {
-	char name[64], link[64] = "";
+	char link[64] = "";
 
-	snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
-	return readlink(name, link, sizeof(link) - 1) > 0 && strcmp(link, "anon_inode:[eventfd]") == 0;
+	return readlink(fd_path(fd).text, link, sizeof(link) - 1) > 0 &&
+	       strcmp(link, "anon_inode:[eventfd]") == 0;
 }
 
 /* Validates the notice page. It must be on tmpfs, because I/O on other files could block the supervisor. */

@@ -19,6 +19,7 @@
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/app_rules.h"
@@ -411,14 +412,12 @@ static bool data_was_migrated(const char *dir, char path[PATH_MAX], char node[DA
 static char *data_real(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
-	char link[64];
 
 	if (fd < 0) {
 		errno = -fd;
 		return NULL;
 	}
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return realpath(link, NULL);
+	return realpath(fd_path(fd).text, NULL);
 }
 
 /*

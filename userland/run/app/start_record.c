@@ -20,6 +20,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
@@ -267,13 +268,6 @@ static void restrict_privileges(void)
 		prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
 }
 
-static void set_oom_score(const char *score)
-{
-	_close_ int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-
-	dprintf(fd, "%s", score);
-}
-
 void start_record_set_attributes(bool warn)
 {
 	unsigned long long ignored = strtoull(find("ignored") ?: "0", NULL, 16);
@@ -287,7 +281,7 @@ void start_record_set_attributes(bool warn)
 	if (find("personality"))
 		personality(strtoul(find("personality"), NULL, 16));
 	if (find("oom"))
-		set_oom_score(find("oom"));
+		value_write(atoi(find("oom")), "/proc/self/oom_score_adj");
 	set_priorities();
 	set_cpus();
 	set_inherited_groups();

@@ -16,6 +16,7 @@
 
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor.h"
@@ -52,16 +53,7 @@ const char *cgroup_mount(void)
 
 static int join(const char *path, pid_t pid)
 {
-	char file[1200];
-	int fd, err = 0;
-
-	snprintf(file, sizeof(file), "%s/%s/cgroup.procs", cgroup_mount(), path);
-	fd = open(file, O_WRONLY | O_CLOEXEC);
-	if (fd < 0 || dprintf(fd, "%d", pid) < 0)
-		err = -errno;
-	if (fd >= 0)
-		close(fd);
-	return err;
+	return value_write(pid, "%s/%s/cgroup.procs", cgroup_mount(), path);
 }
 
 static int make_scope(const char *path, pid_t pid, const struct cgroup_terms *terms)

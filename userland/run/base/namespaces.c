@@ -5,7 +5,6 @@
  */
 #include "userland/run/base/namespaces.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/nsfs.h>
@@ -34,7 +33,9 @@
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 
@@ -60,14 +61,7 @@ static struct space *self; /* the copy that PID 1 and its children have */
 
 static long high_pid_base(void)
 {
-	FILE *f = fopen("/proc/sys/kernel/pid_max", "re");
-	long max = 0;
-
-	if (!f || fscanf(f, "%ld", &max) != 1)
-		max = 32768;
-	if (f)
-		fclose(f);
-	return max - HIGH_PIDS;
+	return value_read("", 32768, "/proc/sys/kernel/pid_max") - HIGH_PIDS;
 }
 
 static ssize_t receive(int fd, struct request *r, int *fds, int *n)
@@ -512,20 +506,11 @@ static int walk_children(struct pids *p, pid_t init)
 	pid_t pid = init;
 
 	for (;;) {
-		char path[64];
-		struct dirent *e;
-		DIR *d;
-		int err = 0;
+		int err;
 
-		snprintf(path, sizeof(path), "/proc/%d/task", pid);
-		d = opendir(path);
-		while (d && (e = readdir(d)))
-			if (*e->d_name != '.' && (err = children_of(p, pid, e->d_name)) < 0 && pid == init)
-				break;
-		if (d)
-			closedir(d);
-		if (err < 0 && pid == init)
-			return err;
+		proc_each_thread(e, pid)
+			if ((err = children_of(p, pid, e.name)) < 0 && pid == init)
+				return err;
 		if (at >= p->n)
 			return 0;
 		pid = p->list[at++];
@@ -536,17 +521,10 @@ static int walk_children(struct pids *p, pid_t init)
 static void scan_all(struct pids *p, pid_t init)
 {
 	ino_t ns = pid_ns_of(init);
-	DIR *d = opendir("/proc");
-	struct dirent *e;
 
-	while (ns && d && (e = readdir(d))) {
-		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
-
-		if (pid > 0 && pid != init && pid_ns_of(pid) == ns)
-			pids_add(p, pid);
-	}
-	if (d)
-		closedir(d);
+	proc_each_process(e)
+		if (ns && e.number != init && pid_ns_of(e.number) == ns)
+			pids_add(p, e.number);
 }
 
 /* Returns the ID in the status line `key` of a process, as PID 1 sees it. */

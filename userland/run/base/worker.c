@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
 #define LATE_MAX 16
@@ -201,8 +202,5 @@ void worker_dismiss(struct worker *w)
 
 void worker_protect(void)
 {
-	_close_ int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-
-	if (fd >= 0)
-		dprintf(fd, "-1000");
+	value_write(-1000, "/proc/self/oom_score_adj");
 }

@@ -12,6 +12,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
@@ -90,11 +91,9 @@ static int stop_signal(const char *text)
 
 static bool path_of(int fd, char out[PATH_MAX])
 {
-	char link[32];
 	ssize_t n;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	n = readlink(link, out, PATH_MAX - 1);
+	n = readlink(fd_path(fd).text, out, PATH_MAX - 1);
 	out[n > 0 ? n : 0] = '\0';
 	return n > 0;
 }

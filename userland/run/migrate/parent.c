@@ -12,6 +12,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/images/images.h"
 #include "ckpt/memory/memory.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/remapped.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -37,17 +38,7 @@ bool migrate_tracks(void)
 /* A page merged by KSM appears clean, even if it was written before the merge. */
 static bool is_merged(pid_t pid)
 {
-	unsigned long pages = 0;
-	char path[64];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/ksm_merging_pages", pid);
-	f = fopen(path, "re");
-	if (f && fscanf(f, "%lu", &pages) != 1)
-		pages = 0;
-	if (f)
-		fclose(f);
-	return pages;
+	return value_read("", 0, "/proc/%d/ksm_merging_pages", pid);
 }
 
 /*

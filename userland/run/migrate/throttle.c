@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -30,13 +31,7 @@ static struct {
 
 static uint64_t used_us(void)
 {
-	_fclose_ FILE *file = NULL;
-	char path[PATH_MAX];
-	uint64_t us;
-
-	snprintf(path, sizeof(path), "%s/%s/cpu.stat", cgroup_mount(), run.space.cgroup);
-	file = fopen(path, "re");
-	return file && fscanf(file, "usage_usec %" SCNu64, &us) == 1 ? us : 0;
+	return value_read("usage_usec", 0, "%s/%s/cpu.stat", cgroup_mount(), run.space.cgroup);
 }
 
 static void apply(void)

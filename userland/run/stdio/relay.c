@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/run/base/history.h"
 #include "userland/run/base/logfile.h"
 
@@ -184,15 +185,13 @@ static void on_tty_retry(struct timer *t)
 /* Reopens fd `i` if possible, so that O_NONBLOCK does not affect other users of the open file description. */
 static int real_fd(int i)
 {
-	char path[32];
 	struct stat st;
 	int fd = -1, mode = i == 0 ? O_RDONLY : O_WRONLY;
 
 	if (fstat(i, &st) < 0)
 		return -1;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", i);
 	if (S_ISFIFO(st.st_mode) || S_ISCHR(st.st_mode))
-		fd = open(path, mode | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+		fd = open(fd_path(i).text, mode | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	return fd >= 0 ? fd : fcntl(i, F_DUPFD_CLOEXEC, 3);
 }
 
@@ -265,7 +264,6 @@ void relay_set_no_input(void)
 int relay_pipes(uid_t uid, gid_t gid, int child[3])
 {
 	for (int i = 0; i < 3; i++) {
-		char path[32];
 		struct stat st;
 		int p[2], own;
 
@@ -277,10 +275,9 @@ int relay_pipes(uid_t uid, gid_t gid, int child[3])
 		if (fchown(own, uid, gid) < 0 || fstat(own, &st) < 0)
 			return -errno;
 		inodes[i] = st.st_ino;
-		snprintf(path, sizeof(path), "/proc/self/fd/%d", own);
 		if (io.opath[i] >= 0)
 			close(io.opath[i]);
-		io.opath[i] = open(path, O_PATH | O_CLOEXEC);
+		io.opath[i] = open(fd_path(own).text, O_PATH | O_CLOEXEC);
 		relay_watch_close(&io.app[i]);
 		io.app[i].fd = own;
 		loop_watch(&io.app[i]);

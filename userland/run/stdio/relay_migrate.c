@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/base/history.h"
 
@@ -36,12 +37,10 @@ static ssize_t peek_pipe(int i, char **out, int *size)
 	_close_ int from = -1;
 	_close_ int r = -1;
 	_close_ int w = -1;
-	char path[32];
 	ssize_t n, got = 0;
 	int p[2];
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", io.opath[i]);
-	from = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	from = open(fd_path(io.opath[i]).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (from < 0 || pipe2(p, O_NONBLOCK | O_CLOEXEC) < 0)
 		return -errno;
 	r = p[0];
@@ -155,12 +154,10 @@ static int read_file(const char *dir, const char *name, char **out, size_t *len)
  */
 static size_t fill_pipe(int i, const char *data, size_t len, size_t size)
 {
-	char path[32];
 	_close_ int fd = -1;
 	size_t done = 0;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", io.opath[i]);
-	fd = open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+	fd = open(fd_path(io.opath[i]).text, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0)
 		return 0;
 	if (size > CHAN_SIZE)

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/unix/mount_points.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include "ckpt/external/home_list.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/unix/call.h"
@@ -67,14 +67,11 @@ void mount_points_vacate(const struct streams_name *name)
 
 void mount_points_sweep(void)
 {
-	DIR *d = opendir(HOME_LIST_BELOW);
 	char path[sizeof(HOME_LIST_BELOW) + NAME_MAX];
 
-	for (const struct dirent *e; d && (e = readdir(d));) {
-		snprintf(path, sizeof(path), HOME_LIST_BELOW "%s", e->d_name);
-		if (e->d_type == DT_DIR && home_list_is_path(path))
+	dir_each(e, opendir(HOME_LIST_BELOW)) {
+		snprintf(path, sizeof(path), HOME_LIST_BELOW "%s", e.name);
+		if (e.type == DT_DIR && home_list_is_path(path))
 			remove_if_unused(path, false);
 	}
-	if (d)
-		closedir(d);
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/streams/protocol/messages.h"
 
 #define PAGES 8192 /* extra space, since a write may start and end in mid-page */
@@ -35,21 +36,18 @@ enum pipe_way pipe_way(int end)
 
 static int open_end(int end, int flags)
 {
-	char path[32];
 	int fd;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", end);
-	fd = open(path, flags | O_NONBLOCK | O_CLOEXEC);
+	fd = open(fd_path(end).text, flags | O_NONBLOCK | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 
 char *pipe_name(int end)
 {
-	char link[32], name[PATH_MAX];
+	char name[PATH_MAX];
 	ssize_t n;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", end);
-	n = readlink(link, name, sizeof(name));
+	n = readlink(fd_path(end).text, name, sizeof(name));
 	return n > 0 && *name == '/' ? strndup(name, (size_t)n) : NULL;
 }
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Asks all nodes what they have at the paths of data directories; see data_int.h. */
-#include <dirent.h>
 #include <fts.h>
 #include <sys/stat.h>
 
 #include "data_int.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/peers/peer.h"
 
@@ -61,19 +61,15 @@ static void look_at_kept(const struct survey *s, const char *dir, json_t *look)
 {
 	const char *name = strrchr(dir, '/') + 1;
 	_free_ char *above = must(strndup(dir, (size_t)(name - dir)));
-	DIR *entries = opendir(above);
-	const struct dirent *e;
 
-	while (entries && (e = readdir(entries))) {
-		const char *suffix = e->d_name + strnlen(e->d_name, strlen(name));
+	dir_each(e, opendir(above)) {
+		const char *suffix = e.name + strnlen(e.name, strlen(name));
 		int end = 0;
 
 		sscanf(suffix, DATA_BEFORE "%n-%*[0-9]%n", &end, &end);
-		if (end && !suffix[end] && !strncmp(e->d_name, name, strlen(name)))
+		if (end && !suffix[end] && !strncmp(e.name, name, strlen(name)))
 			json_object_set_new(look, suffix + 1, look_beside(s, dir, suffix));
 	}
-	if (entries)
-		closedir(entries);
 }
 
 static json_t *look_at(const struct survey *s, const char *dir)

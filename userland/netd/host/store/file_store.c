@@ -18,6 +18,7 @@
 
 #include "file_store_int.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/util/write_all.h"
 
@@ -252,7 +253,7 @@ static int receive(int store, const struct file_store_new *f, int from)
 	_close_ int fd = openat(store, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	int err = fd < 0 ? -errno : reserve(fd, f->size), end, again;
 	struct digest_sum *sum = err ? NULL : digest_begin();
-	char is[DIGEST_SIZE], link[64];
+	char is[DIGEST_SIZE];
 
 	if (!sum)
 		return err ?: -ENOMEM;
@@ -266,8 +267,7 @@ static int receive(int store, const struct file_store_new *f, int from)
 		err = -errno;
 	if (err)
 		return err;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	again = open(link, O_RDONLY | O_CLOEXEC);
+	again = open(fd_path(fd).text, O_RDONLY | O_CLOEXEC);
 	return again < 0 ? -errno : again;
 }
 
@@ -275,12 +275,10 @@ static int link_file(int store, const char *name, int fd)
 {
 	const char *last;
 	_close_ int above = make_parents(store, name, &last);
-	char link[64];
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	if (above < 0)
 		return above;
-	return linkat(AT_FDCWD, link, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+	return linkat(AT_FDCWD, fd_path(fd).text, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
 }
 
 /*

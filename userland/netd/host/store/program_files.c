@@ -5,7 +5,6 @@
  */
 #include "program_files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -19,11 +18,13 @@
 
 #include "file_store.h"
 #include "userland/lib/kernel/open_fds.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
 
@@ -91,16 +92,9 @@ static bool is_restricted(const char *path, mode_t mode)
 /* Returns the key that identifies the file for CRIU's --external option. */
 static char *unlinked_image(int fd, ino_t ino)
 {
-	char path[64], line[128], *key = NULL;
-	int mount = -1;
-	FILE *f;
+	const int mount = value_read("mnt_id:", -1, "/proc/self/fdinfo/%d", fd);
+	char *key = NULL;
 
-	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", fd);
-	f = fopen(path, "re");
-	while (f && mount < 0 && fgets(line, sizeof(line), f))
-		sscanf(line, "mnt_id: %d", &mount);
-	if (f)
-		fclose(f);
 	if (mount < 0 || asprintf(&key, "file[%x:%llx]", (unsigned int)mount, (unsigned long long)ino) < 0)
 		return NULL;
 	return key;
@@ -300,8 +294,6 @@ static bool has_new_process(const struct reader *r)
 static void read_group(struct reader *r, const char *cgroup, int depth)
 {
 	char path[PATH_MAX];
-	struct dirent *e;
-	DIR *dir;
 	FILE *f;
 
 	if (snprintf(path, sizeof(path), "%s/cgroup.procs", cgroup) >= (int)sizeof(path))
@@ -318,13 +310,10 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 	}
 	if (f)
 		fclose(f);
-	dir = depth < DEPTH_MAX ? opendir(cgroup) : NULL;
-	while (dir && (e = readdir(dir)))
-		if (e->d_type == DT_DIR && *e->d_name != '.' &&
-		    snprintf(path, sizeof(path), "%s/%s", cgroup, e->d_name) < (int)sizeof(path))
+	dir_each(e, depth < DEPTH_MAX ? opendir(cgroup) : NULL)
+		if (e.type == DT_DIR && *e.name != '.' &&
+		    snprintf(path, sizeof(path), "%s/%s", cgroup, e.name) < (int)sizeof(path))
 			read_group(r, path, depth + 1);
-	if (dir)
-		closedir(dir);
 }
 
 static bool is_written(const struct reader *r, const struct program_file *f)

@@ -4,7 +4,6 @@
  * or be free so that the file can be created. Another program's file is never replaced. ckpt_files()
  * describes the input.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -21,6 +20,8 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/owner.h"
 #include "userland/lib/appfiles/pid_mark.h"
@@ -267,25 +268,14 @@ void move_check_content(json_t *refusals, json_t *notes, const char *path, json_
 /* Returns a process that has this file open, or 0. */
 static pid_t process_using(const struct stat *wanted)
 {
-	DIR *d = opendir("/proc"), *fds;
-	char path[32 + NAME_MAX];
-	struct dirent *e, *f;
 	struct stat st;
-	pid_t pid = 0;
 
-	while (d && !pid && (e = readdir(d))) {
-		snprintf(path, sizeof(path), "/proc/%s/fd", e->d_name);
-		fds = *e->d_name >= '0' && *e->d_name <= '9' ? opendir(path) : NULL;
-		while (fds && !pid && (f = readdir(fds)))
-			if (fstatat(dirfd(fds), f->d_name, &st, 0) == 0 && st.st_ino == wanted->st_ino &&
+	proc_each_process(process)
+		proc_each_fd(fd, process.number)
+			if (fstatat(fd.dir, fd.name, &st, 0) == 0 && st.st_ino == wanted->st_ino &&
 			    st.st_dev == wanted->st_dev)
-				pid = (pid_t)atol(e->d_name);
-		if (fds)
-			closedir(fds);
-	}
-	if (d)
-		closedir(d);
-	return pid;
+				return process.number;
+	return 0;
 }
 
 static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t *pipe)
@@ -328,12 +318,11 @@ static int open_parent(const char *path, const char **last, uid_t uid)
  */
 static bool is_proxied_socket(const char *app, int above, const char *last)
 {
-	char link[64], path[PATH_MAX];
+	char path[PATH_MAX];
 	struct streams_name name;
 	ssize_t n;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", above);
-	n = readlink(link, path, sizeof(path) - 1);
+	n = readlink(fd_path(above).text, path, sizeof(path) - 1);
 	if (n <= 0)
 		return false;
 	n += snprintf(path + n, sizeof(path) - (size_t)n, "%s%s", n > 1 ? "/" : "", last);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 
 /* The digests must fit into the request. Data files can be huge, so their total size is limited too. */
@@ -34,13 +35,11 @@ json_t *move_contents_select(json_t *files)
 static int open_regular(const char *path, ino_t inode)
 {
 	_close_ int at = open(path, O_PATH | O_CLOEXEC);
-	char link[64];
 	struct stat st;
 
 	if (at < 0 || fstat(at, &st) < 0 || !S_ISREG(st.st_mode) || st.st_ino != inode)
 		return -1;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", at);
-	return open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return open(fd_path(at).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 }
 
 static bool is_elf(int fd)

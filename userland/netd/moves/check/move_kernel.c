@@ -8,25 +8,18 @@
 #include <sys/stat.h>
 
 #include "move_check.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/json_fields.h"
 
 /* Returns -1 if the kernel has no such limit. */
 static long long read_sysctl(const char *name)
 {
-	long long value = -1;
 	char path[128], *dot;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/sys/%s", name);
+	snprintf(path, sizeof(path), "%s", name);
 	while ((dot = strchr(path, '.')))
 		*dot = '/';
-	f = fopen(path, "re");
-	if (!f)
-		return -1;
-	if (fscanf(f, "%lld", &value) != 1)
-		value = -1;
-	fclose(f);
-	return value;
+	return value_read("", -1, "/proc/sys/%s", path);
 }
 
 void move_check_sysctl(json_t *refusals, const char *name, json_t *need)

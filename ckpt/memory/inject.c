@@ -8,6 +8,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/oom.h>
 #include <linux/rseq.h>
 #include <linux/userfaultfd.h>
 #include <sched.h>
@@ -24,6 +25,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/fdpass.h"
@@ -153,12 +155,25 @@ static bool create_in(pid_t tid, int process, int *fds, int n)
 	return remote_end(&r) == 0 && created;
 }
 
+/* Pre-copy can fill the node's memory, and a shutdown sends SIGTERM to every process. */
+static void avoid_being_killed(void)
+{
+	sigset_t blocked;
+
+	sigfillset(&blocked);
+	sigdelset(&blocked, SIGALRM);
+	sigprocmask(SIG_SETMASK, &blocked, NULL);
+	setsid();
+	value_write(OOM_SCORE_ADJ_MIN, "/proc/self/oom_score_adj");
+}
+
 static void __attribute__((noreturn)) inject(pid_t pid, int parent, int n)
 {
 	int fds[PROTECT_FDS_MAX], process;
 	struct threads all = {0};
 	bool created = false;
 
+	avoid_being_killed();
 	prctl(PR_SET_NAME, "ssi-inject");
 	/* The tracker's streams and userfaultfds must close when the tracker is killed. */
 	parent = dup2(parent, 3);

@@ -246,16 +246,34 @@ static long move_ranges(struct remote *r, const struct plan_entry *p)
 			   MEMORY_PAGE + size + p->process.region_size);
 }
 
+/*
+ * The thread that made the calls may have changed its CPU since its area was saved, and newer kernels write the
+ * area only after such a change or a registration.
+ */
+static long refresh_rseq(struct remote *r)
+{
+	struct __ptrace_rseq_configuration c = {0};
+
+	trace(PTRACE_GET_RSEQ_CONFIGURATION, r->tid, sizeof(c), &c);
+	if (!c.rseq_abi_pointer)
+		return 0;
+	return remote_call(r, SYS_rseq, c.rseq_abi_pointer, c.rseq_abi_size, RSEQ_FLAG_UNREGISTER,
+			   c.signature)
+		       ?: remote_call(r, SYS_rseq, c.rseq_abi_pointer, c.rseq_abi_size, 0, c.signature);
+}
+
 static int place_process(const struct plan_entry *p)
 {
 	struct rseq_copies rseq = {0};
 	struct remote r = {0};
 	long err = remote_select(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
-	const int late = remote_end(&r);
+	int late;
 
 	for (size_t i = 0; !err && i < rseq.n; i++)
 		err = copy_rseq(r.tid, &rseq.list[i], true) ? 0 : -EFAULT;
 	free(rseq.list);
+	err = err ?: refresh_rseq(&r);
+	late = remote_end(&r);
 	return (int)err ?: late;
 }
 

@@ -4,6 +4,7 @@ FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh headers.sh simulation.sh)
 
 # The tests that `make soak` runs with more repetitions.
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm images/servers state/stress-ng \
-	servers/common servers/java servers/locks servers/ssh)
+	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
+	migration/fault-matrix-memory)
 SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \
 	volumes/volume-servers volumes/volume-faults)

@@ -5,7 +5,8 @@
 # file, so the migration is at a known step when the fault occurs. Whether the migration completes or
 # aborts, exactly one copy of the server must run, its clients must keep their connections, and nothing may
 # be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases, and CROWD
-# to add that many busy connections. BY=ssi_core expects the module to migrate them.
+# to add that many busy connections. BY=ssi_core expects the module to migrate them. MEGABYTES gives the server
+# that much data, which a client keeps changing.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 # The test of the fast path does not see /run/netssi/images, so it passes the gate.
@@ -145,19 +146,34 @@ clean()
 }
 step_is() { same_value n2 moves '.[0].step' "$1"; }
 
+gated() { on "$gate" pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
+
+# The target's CRIU receives the memory stream, so it cannot wait at its gate. Its parent is stopped instead.
+hold_restore()
+{
+	# shellcheck disable=SC2016
+	worker=$(on n3 sh -c 'ps -o ppid= -p $(pgrep -o criu)' | xargs)
+	on n3 kill -STOP "$worker"
+	on n1 rm /run/shut
+}
+
 try()
 {
-	local step=$1 gate=n1
+	local step=$1 gate=n1 worker=
 	shift
 	step "$step: $*"
-	[ "$step" = prepared ] || gate=n3
+	[ "$step" = prepared ] || [ -n "${MEGABYTES-}" ] || gate=n3
 	on $gate touch /run/shut
 	on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
+	if [ -n "${MEGABYTES-}" ]; then
+		wait_for "the end of pre-copy" 300 gated
+		[ "$step" = prepared ] || hold_restore
+	fi
 	wait_for "the step" 20 step_is "$step"
-	gated() { on $gate pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
 	wait_for "CRIU at its gate" 20 gated
 	fault "$@"
 	on $gate rm -f /run/shut
+	[ -z "$worker" ] || on n3 kill -CONT "$worker" || : # the fault may have ended it
 	case $1 in
 	stop-netd | cut | new-leader) hold_fault ;;
 	leader-dies)
@@ -183,6 +199,14 @@ hold_fault() { on client sleep 1; }
 
 redis n1
 wait_for "an answer" 5 answers
+if [ -n "${MEGABYTES-}" ]; then
+	cp "$TEST_TOP/tests/bench/redis_load.py" "$NETDIR/share/"
+	on client python3 /share/redis_load.py $VIP 6379 fill "$MEGABYTES"
+	on client python3 /share/redis_load.py $VIP 6379 write "$MEGABYTES" 2>/dev/null &
+	for n in n3 n1; do
+		on n1 netctl migrate redis-server $n -j | jq -e ".[0].memory_stream_bytes > $((MEGABYTES << 19))"
+	done
+fi
 count_begin -i 5 -c 3
 if [ -n "${CROWD-}" ]; then
 	cp "$TEST_O/bin/crowd" "$NETDIR/share/"

@@ -136,6 +136,25 @@ for line in open(f"/proc/{pid}/smaps"):
 END
 rolls_back "on the target node, page [0-9]+ of a private mapping differs from the source"
 
+step "SIGTERM does not end the injection of a call"
+on n1 python3 - <<'END' >"$TMP/signalled" &
+import contextlib, os, signal, time
+os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(50))
+programs = os.popen("pgrep changing-memory").read().split()
+while os.path.exists(f"/proc/{programs[0]}"):
+    time.sleep(0.0002)
+    for pid in programs:
+        with contextlib.suppress(OSError):
+            tracer = int(open(f"/proc/{pid}/status").read().split("TracerPid:")[1].split()[0])
+            if open(f"/proc/{tracer}/comm").read() == "ssi-inject\n":
+                os.kill(tracer, signal.SIGTERM)
+                print(tracer)
+END
+migrate
+streamed
+wait $!
+[ -s "$TMP/signalled" ] || waive "no injection lasted long enough to receive a signal"
+
 step "the next migration succeeds"
 ask 'do' write
 migrate

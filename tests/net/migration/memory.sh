@@ -56,6 +56,13 @@ assert_eq "$(result .memory_stream_bytes)" null "bytes in the memory stream"
 on n1 netctl set memory auto
 memory_end
 
+step "a program that stays on one CPU reads the right CPU number"
+memory_begin pinned 8 -- taskset -c 0
+for _ in 1 2 3 4 5 6 7 8; do
+	migrate
+done
+memory_end
+
 # CRIU creates these processes through helpers, which must pass the memory on.
 for parents in 'setsid sh -c "$0 $* &"; sleep infinity' 'setsid sh -c "($0 $* &); sleep infinity"'; do
 	step "an orphan: $parents"

@@ -33,13 +33,14 @@ static void enforce_max_pause(struct move_source *s)
 {
 	const uint64_t ms = (uv_hrtime() - s->t_freeze) / NS_PER_MS;
 
-	if (s->max_pause_ms && s->t_freeze != s->t_start && ms > s->max_pause_ms &&
-	    bytes_left(&s->progress) > CONVERGED_MAX && !move_source_over(s))
-		move_source_fail(
-			s,
-			"refused by --max-pause: after a freeze of %llu ms, %.0f MB were still to be "
-			"sent; raise --max-pause, or try again when the application changes less",
-			(unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
+	if (!s->max_pause_ms || s->t_freeze == s->t_start || ms <= s->max_pause_ms ||
+	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_over(s))
+		return;
+	s->again = AGAIN_MOMENTARY;
+	move_source_fail(s,
+			 "refused by --max-pause: after a freeze of %llu ms, %.0f MB were still to be "
+			 "sent; raise --max-pause, or try again when the application changes less",
+			 (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
 void move_progress_event(struct netd *n, const char *app, json_t *event)

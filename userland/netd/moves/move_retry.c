@@ -5,6 +5,7 @@
  *
  * - Refusals whose remedy begins with "try again", such as data that the program has yet to read.
  * - State that arose between the check and the freeze. If it lasts, the check of the next attempt names it.
+ * - A burst of changes that made the freeze exceed --max-pause. The next attempt pre-copies them.
  * - A port that the application opened between the hold and the freeze, as a proxy constantly does. The next
  *   attempt freezes the application before the hold, which adds the hold to the freeze.
  */

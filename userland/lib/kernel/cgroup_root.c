@@ -4,22 +4,34 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-const char *cgroup_root(void)
+static bool find_root(char root[PATH_MAX])
 {
-	static _Thread_local char root[PATH_MAX];
 	_procfs_ struct procfs mounts = procfs_open(0, "mountinfo");
 	struct procfs_mount mount;
 
 	/* A mount of a subtree does not contain the scopes of the applications. */
 	while (procfs_next_mount(&mounts, &mount)) {
 		if (strcmp(mount.type, "cgroup2") == 0 && strcmp(mount.root, "/") == 0) {
-			snprintf(root, sizeof(root), "%s", mount.path);
-			return root;
+			snprintf(root, PATH_MAX, "%s", mount.path);
+			return true;
 		}
 	}
-	return NULL;
+	return false;
+}
+
+/* netd calls this for each application, so the mount table is read only if the directory has changed. */
+const char *cgroup_root(void)
+{
+	static _Thread_local char root[PATH_MAX];
+	static _Thread_local struct stat known;
+	struct stat now;
+
+	if (stat(root, &now) == 0 && now.st_dev == known.st_dev && now.st_ino == known.st_ino)
+		return root;
+	return find_root(root) && stat(root, &known) == 0 ? root : NULL;
 }

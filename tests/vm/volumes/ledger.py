@@ -108,6 +108,10 @@ def write(protocol, address, period, timeout=300):
     while True:
         try:
             with socket.create_connection(address, timeout) as connection:
+                # Without probes, a client whose request was acknowledged before a power cut gets no reset.
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+                for option, value in (socket.TCP_KEEPIDLE, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 127):
+                    connection.setsockopt(socket.IPPROTO_TCP, option, value)
                 server = protocol(connection)
                 while True:
                     began = time.monotonic()

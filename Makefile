@@ -94,7 +94,8 @@ help:
 	@echo 'make clean           remove the build output; distclean also removes the Debian 13 root file system'
 	@echo
 	@echo 'V=1 shows commands and all test output; O=DIR sets the output directory; TESTS="a b" selects tests;'
-	@echo 'KDIR=DIR selects the kernel headers; W=error turns warnings into errors'
+	@echo 'KDIR=DIR selects the kernel headers; W=error turns warnings into errors;'
+	@echo 'SYSTEM=bookworm|sid runs check-net with the bundle on Debian 12 or unstable'
 
 deps:
 	@scripts/native install
@@ -290,7 +291,7 @@ stage: manifest
 
 # ---- Tests ----
 export O TREE V FUZZ_SECONDS SEED SCHEDULES
-RUN = tests/run --log $(O)/log
+RUN = $(if $(SYSTEM),tests/system $(SYSTEM)) tests/run --log $(O)/log
 # $(call pick,TESTS1,TESTS2) selects the tests named in $(TESTS) from both lists, or all of the first list
 # if TESTS is empty. The second list holds the tests that only check-full runs by default.
 pick = $(if $(TESTS),$(foreach t,$(TESTS),$(or $(filter $t %/$t %/$t.sh,$(sort $1 $2)),$(filter tests/net/$t/%,$1))),$1)

@@ -112,7 +112,7 @@ layer()
 	done
 	rm -rf --one-file-system "$LAYER" "$LAYER.new"
 	mkdir -p "$LAYER.new" "${log%/*}"
-	"$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$TEST_TOP/tests/make-layer" "$LAYER.new" "$@" >"$log" 2>&1 ||
+	TREE=${BASE:-${TREE-}} "$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$TEST_TOP/tests/make-layer" "$LAYER.new" "$@" >"$log" 2>&1 ||
 		fail "apt-get could not install $*; see $log and check the network"
 	mv "$LAYER.new" "$LAYER"
 	touch "$LAYER"

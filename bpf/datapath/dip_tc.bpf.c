@@ -81,7 +81,8 @@ static __always_inline struct dip_result steer(const struct dip_flow *f)
 static __always_inline void count_port(const struct __sk_buff *skb, enum dip_dir dir,
 				       const struct dip_flow *f, __u32 vip)
 {
-	__u32 slot = DIP_SLOT_INDEX(vip, f->proto == DIP_PROTO_UDP, DIP_NTOH16(f->lport));
+	__u32 slot =
+		dip_below(DIP_SLOT_INDEX(vip, f->proto == DIP_PROTO_UDP, DIP_NTOH16(f->lport)), DIP_SLOTS);
 	struct dip_port_stats *s = bpf_map_lookup_elem(&dip_port_stats, &slot);
 
 	if (!s)

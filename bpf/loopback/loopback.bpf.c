@@ -126,11 +126,13 @@ static __always_inline __u32 caller_home(struct __sk_buff *skb)
 	return home;
 }
 
-void *bpf_rdonly_cast(const void *obj, __u32 btf_id) __ksym;
-
+/* The verifier forbids arithmetic on a socket pointer, but not on a copy. Linux 6.1 has no bpf_rdonly_cast(). */
 static __always_inline __u32 owner_home(const struct bpf_sock *of)
 {
-	return socket_home(bpf_rdonly_cast(of, bpf_core_type_id_kernel(struct sock)));
+	const struct sock *sk;
+
+	bpf_probe_read_kernel(&sk, sizeof(sk), &of);
+	return socket_home(sk);
 }
 
 /*

@@ -80,11 +80,38 @@ static __always_inline void hash_tcp_options(__u64 *h, const struct tcp_sock *tp
 	mix(h, tp->tcp_tx_delay);
 }
 
+/* Linux 6.6 and 6.7 moved these bit fields into inet_flags. */
+static __always_inline void hash_ip_flags(__u64 *h, const struct inet_sock *inet)
+{
+	mix(h, OPTIONAL(inet, inet_flags));
+	mix(h, OPTIONAL(inet, cmsg_flags));
+	mix(h, OPTIONAL(inet, recverr));
+	mix(h, OPTIONAL(inet, recverr_rfc4884));
+	mix(h, OPTIONAL(inet, freebind));
+	mix(h, OPTIONAL(inet, transparent));
+	mix(h, OPTIONAL(inet, mc_loop));
+	mix(h, OPTIONAL(inet, mc_all));
+	mix(h, OPTIONAL(inet, bind_address_no_port));
+}
+
+static __always_inline void hash_ipv6_flags(__u64 *h, const struct ipv6_pinfo *np)
+{
+	mix(h, OPTIONAL(np, dontfrag));
+	mix(h, OPTIONAL(np, recverr));
+	mix(h, OPTIONAL(np, recverr_rfc4884));
+	mix(h, OPTIONAL(np, sndflow));
+	mix(h, OPTIONAL(np, repflow));
+	mix(h, OPTIONAL(np, autoflowlabel));
+	mix(h, OPTIONAL(np, autoflowlabel_set));
+	mix(h, OPTIONAL(np, mc_loop));
+	mix(h, OPTIONAL(np, mc_all));
+}
+
 static __always_inline void hash_ip_options(__u64 *h, const struct inet_sock *inet)
 {
 	const struct ipv6_pinfo *np = inet->pinet6;
 
-	mix(h, inet->inet_flags);
+	hash_ip_flags(h, inet);
 	mix(h, inet->tos);
 	mix(h, inet->uc_ttl);
 	mix(h, inet->min_ttl);
@@ -99,7 +126,7 @@ static __always_inline void hash_ip_options(__u64 *h, const struct inet_sock *in
 	mix(h, BITS(np, min_hopcount));
 	mix(h, BITS(np, tclass));
 	mix(h, BITS(np, frag_size));
-	mix(h, OPTIONAL(np, dontfrag));
+	hash_ipv6_flags(h, np);
 }
 
 /* Reads the recipient of SIGURG (F_SETOWN). Linux 6.12 moved it into a separate allocation. */
@@ -201,6 +228,8 @@ static __always_inline bool is_cloexec(const struct task_struct *task, __u32 fd)
 	return word >> fd % 64 & 1;
 }
 
+enum special_kfunc_type { KF_bpf_rdonly_cast };
+
 static __always_inline const struct tcp_sock *tcp_of(struct file *file)
 {
 	struct socket *sock = bpf_sock_from_file(file);
@@ -209,7 +238,10 @@ static __always_inline const struct tcp_sock *tcp_of(struct file *file)
 	if (!sk || sk->sk_type != SOCK_STREAM || sk->sk_protocol != IPPROTO_TCP ||
 	    (sk->__sk_common.skc_family != AF_INET && sk->__sk_common.skc_family != AF_INET6))
 		return NULL;
-	return bpf_core_cast(sk, struct tcp_sock);
+	/* Linux 6.1 lacks the cast, and later kernels do not pass this pointer to the helper. */
+	if (bpf_core_enum_value_exists(enum special_kfunc_type, KF_bpf_rdonly_cast))
+		return bpf_core_cast(sk, struct tcp_sock);
+	return bpf_skc_to_tcp_sock(sk);
 }
 
 static __always_inline bool has_unix_messages(struct file *file)

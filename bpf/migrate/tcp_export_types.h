@@ -112,6 +112,8 @@ struct ipv6_pinfo {
 	__u32 frag_size;
 	__s16 hop_limit;
 	__u8 pmtudisc, srcprefs, min_hopcount, tclass, dontfrag : 1;
+	__u16 recverr : 1, recverr_rfc4884 : 1, sndflow : 1, repflow : 1, autoflowlabel : 1,
+		autoflowlabel_set : 1, mc_loop : 1, mc_all : 1;
 };
 
 struct ip_options_rcu {
@@ -128,6 +130,9 @@ struct inet_sock {
 	__u32 local_port_range;
 	__s16 uc_ttl;
 	__u8 tos, min_ttl, pmtudisc;
+	__u16 cmsg_flags;
+	__u8 recverr : 1, recverr_rfc4884 : 1, freebind : 1, transparent : 1, mc_loop : 1, mc_all : 1,
+		bind_address_no_port : 1;
 };
 
 struct inet_connection_sock {

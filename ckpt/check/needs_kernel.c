@@ -14,6 +14,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/kernel/lsm.h"
 
 /* Hardly any node has lower limits, so smaller needs are not listed. */
 #define MAPPINGS_GRANTED 1024
@@ -154,6 +155,23 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		add_virtual_file(k->list, f->link);
 }
 
+/* CRIU restores the profile by its name. A target of release 0.2 checks only that it has AppArmor. */
+static void add_apparmor_profile(json_t *list, pid_t pid)
+{
+	json_t *need = json_object_get(list, "?" APPARMOR_PROFILES);
+	char name[PATH_MAX];
+
+	if (!apparmor_profile_of(pid, name, sizeof(name)))
+		return;
+	if (!need) {
+		need = needs_path(list, APPARMOR_PROFILES,
+				  "AppArmor confines the application, but is off on the target node",
+				  "enable AppArmor there, and load the application's profile");
+		json_object_set_new(need, "profiles", json_object());
+	}
+	json_object_set_new(json_object_get(need, "profiles"), name, json_true());
+}
+
 static long huge_page_kib(void)
 {
 	return value_read("Hugepagesize:", 2048, "/proc/meminfo");
@@ -172,6 +190,7 @@ void needs_kernel(json_t *list, const pid_t *pids)
 		k.mappings = MAX(k.mappings, mappings);
 		k.pid = MAX(k.pid, pid);
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
+		add_apparmor_profile(list, *pids);
 	}
 	need_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
 	need_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);

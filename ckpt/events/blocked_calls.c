@@ -28,6 +28,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -194,8 +195,8 @@ static long long make_restart_block(const struct blocked_call *call, int64_t ns,
  */
 static bool has_connected(pid_t tid, int fd)
 {
-	_close_ int thread = pidfd_open(tid, PIDFD_THREAD);
-	_close_ int sock = thread < 0 ? -1 : pidfd_getfd(thread, fd, 0);
+	_close_ int process = pidfd_open((pid_t)procfs_status(tid, "Tgid", 0, tid), 0);
+	_close_ int sock = process < 0 ? -1 : pidfd_getfd(process, fd, 0);
 	struct sockaddr_storage peer;
 
 	return sock >= 0 && getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0;

@@ -17,6 +17,7 @@
 #include "bpf/migrate/deadline.h"
 #include "ckpt/events/blocked_calls.h"
 #include "ckpt/events/preload.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #ifdef __x86_64__
@@ -129,6 +130,11 @@ static bool can_repeat(int number)
 	return false;
 }
 
+static bool is_libc(const char *path)
+{
+	return strstr(path, "/libc.so") || strstr(path, "/ld-musl-");
+}
+
 /*
  * The kernel preserves argument registers, and code with an inline system call may use them again. The C
  * library's wrappers make one call and return, so only their timeout register can be changed.
@@ -140,12 +146,15 @@ static bool called_by_libc(pid_t tid, uint64_t ip)
 				      .query_addr = ip,
 				      .vma_name_size = sizeof(path),
 				      .vma_name_addr = (__u64)(uintptr_t)path};
-	_close_ int maps = -1;
+	_procfs_ struct procfs maps = procfs_open(tid, "maps");
+	struct procfs_map map;
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", tid);
-	maps = open(path, O_RDONLY | O_CLOEXEC);
-	return maps >= 0 && ioctl(maps, PROCMAP_QUERY, &query) == 0 && query.vma_name_size &&
-	       (strstr(path, "/libc.so") || strstr(path, "/ld-musl-"));
+	if (maps.file && ioctl(fileno(maps.file), PROCMAP_QUERY, &query) == 0)
+		return query.vma_name_size && is_libc(path);
+	while (procfs_next_map(&maps, &map)) /* before Linux 6.11 */
+		if (ip < map.end)
+			return is_libc(map.path);
+	return false;
 }
 
 static void find_failed_call(struct blocked_call *call, struct user_regs_struct regs)

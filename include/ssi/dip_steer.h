@@ -196,7 +196,7 @@ DIP_INLINE struct dip_slot dip_slot_find(const struct dip_tables *t, __u32 vip, 
 {
 	struct dip_slot s;
 
-	s.word = DIP_LOAD(t->ports[DIP_SLOT_INDEX(vip, udp, dip_below(port, 1 << 16))].word);
+	s.word = DIP_LOAD(t->ports[dip_below(DIP_SLOT_INDEX(vip, udp, (__u16)port), DIP_SLOTS)].word);
 	return s;
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # Long-running tests.
-FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh headers.sh simulation.sh)
+FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh headers.sh simulation.sh systems.sh)
 
 # The tests that `make soak` runs with more repetitions.
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm images/servers state/stress-ng \

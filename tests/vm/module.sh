@@ -21,7 +21,7 @@ cp "$TMP/kmod/ssi_core.ko" "$TEST_O"/bin/{listen-try,count-client} "$share/"
 at_exit "rm -f '$share'/{ssi_core.ko,listen-try,count-client}"
 
 mode_is() { wait_get n1 status '.[0].datapath.hold' "$1" 20; wait_get n1 status '.[0].datapath.listen' "$2" 20; }
-check_of() { on n1 sh -c 'netctl check -j || :' | jq -r ".[] | select(.what == \"$1\") | .$2"; }
+check_of() { on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r ".[] | select(.what == \"$1\") | .$2"; }
 check_says() { check_of ssi_core ok; }
 try_listen() { on n1 ssi-run --name "l$1" -- /share/listen-try "$1" 1 | has ' ok '; }
 unload() { on n1 rmmod ssi_core; }

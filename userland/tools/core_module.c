@@ -25,11 +25,13 @@
 #define NAME	   "ssi_core"
 #define LOADED	   "/sys/module/" NAME
 #define LOADED_BTF "/sys/kernel/btf/" NAME
-#define INSTALLED  "/lib/modules/*/updates/{,dkms/}%s.ko*"
+#define INSTALLED  "/lib/modules/*/{updates,updates/dkms,extra}/%s.ko*"
 
 /* Files from netssi-dkms: the log of a failed build, and the signing key. */
 #define DKMS_LOG "/var/lib/dkms/netssi/*/build/make.log"
 #define DKMS_KEY "/var/lib/dkms/mok.pub"
+
+#define OLDEST_KERNEL "6.12" /* as in packaging/dkms/build */
 
 #define OPTIONAL_PREFIX "optional: netd queues packets during a migration instead; to use the module, "
 
@@ -107,6 +109,8 @@ static bool has_headers(const char *release, char *remedy, size_t size)
 
 	snprintf(remedy, size, "install netssi-dkms and this kernel's headers: linux-headers-%s%s%s", release,
 		 flavour ? " and linux-headers" : "", flavour ?: "");
+	if (access("/usr/bin/dpkg", X_OK))
+		snprintf(remedy, size, "build it from netssi's source, because only Debian has a package");
 	snprintf(path, sizeof(path), "/lib/modules/%s/build/include", release);
 	return !access(path, F_OK);
 }
@@ -120,6 +124,8 @@ static bool is_installed(struct module_look *m, const char *release)
 	query_module(m, "modinfo -F filename", file, sizeof(file));
 	if (file[0] && !access(file, F_OK))
 		return true;
+	if (strverscmp(release, OLDEST_KERNEL) < 0)
+		return refuse(m, "boot a newer kernel", "the module needs Linux " OLDEST_KERNEL " or later");
 	if (!was_built(m))
 		return false;
 	snprintf(file, sizeof(file), INSTALLED, m->name);
@@ -283,7 +289,7 @@ static void check_btf(struct core_module *m, bool loaded)
 	char file[256];
 
 	if (access("/sys/kernel/btf/vmlinux", F_OK)) {
-		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF, such as Debian's",
+		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF",
 		       "the kernel queues packets during a migration, but it has no BTF, so listen() does "
 		       "not wait for the cluster");
 		return;

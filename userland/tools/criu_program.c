@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/utsname.h>
+#include <sys/socket.h>
 
 #include "conf_value.h"
 #include "userland/lib/util/cleanup.h"
@@ -37,14 +37,19 @@ static bool is_before(const char *version, unsigned int major, unsigned int mino
 	return sscanf(version, "%u.%u", &a, &b) == 2 && (a < major || (a == major && b < minor));
 }
 
+/* Since Linux 6.16, only UNIX sockets support SO_PASSCRED, which breaks CRIU before 4.2. */
+static bool tcp_lacks_passcred(void)
+{
+	_close_ int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int value;
+
+	return fd >= 0 && getsockopt(fd, SOL_SOCKET, SO_PASSCRED, &value, &(socklen_t){sizeof(value)}) < 0;
+}
+
 void criu_program_probe(struct criu_program *criu)
 {
-	struct utsname u;
-
 	snprintf(criu->path, sizeof(criu->path), "%s", installed_tool("criu"));
 	conf_value("criu", criu->path, sizeof(criu->path));
 	ask_version(criu);
-	uname(&u);
-	/* Since Linux 6.16, only UNIX sockets support SO_PASSCRED, which breaks CRIU before 4.2. */
-	criu->too_old = !is_before(u.release, 6, 16) && is_before(criu->version, 4, 2);
+	criu->too_old = tcp_lacks_passcred() && is_before(criu->version, 4, 2);
 }

@@ -11,6 +11,8 @@ NETCTL_LIBS := -lmnl -ljansson -lz -lssl -lcrypto
 $(call lib,netctl,$(netctl_commands) $(netctl_rest))
 $(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
 $(call prog,ssi-rsh,userland/tools/exec/rsh.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
+$(call prog,ssi-bpf-probe,userland/tools/bpf_probe.c,$(O)/lib/ssi.a -lbpf -lelf -lz)
+INSTALL_LIBEXEC += $(O)/bin/ssi-bpf-probe
 INSTALL_BIN += $(O)/bin/netctl $(O)/bin/ssi-rsh
 INSTALL_COMPLETION += $(addprefix userland/tools/completion/,netctl ssi-rsh ssi-run netd)
 INSTALL_MAN += $(addprefix docs/man/,netctl.8 netctl-service.8 netd.8 netd.conf.5 ssi-rsh.1 ssi-run.1 ssi-streams.8 ssi-fence.8)

@@ -7,7 +7,7 @@
 tmpdir
 cat >"$TMP/inside" <<'END'
 . "${TEST_TOP:?}/tests/lib.sh"
-criu() { { netctl check -j || :; } | jq -r '.[] | select(.what == "criu") | "\(.ok) \(.text)"'; }
+criu() { { netctl check --no-bpf -j || :; } | jq -r '.[] | select(.what == "criu") | "\(.ok) \(.text)"'; }
 # Install a fake CRIU that reports version $1.
 have() { printf '#!/bin/sh\n[ "$2" != --version ] || echo "Version: %s"\n' "$1" >'/opt/my criu'; }
 mkdir -p /etc/netssi

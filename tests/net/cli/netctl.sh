@@ -36,7 +36,7 @@ assert_match "$(get n1 nodes '.[0].since')" '^20[0-9-]{8}T[0-9:.]{12}Z$' "a time
 assert_eq "$(get n3 nodes '[.[] | select(.lease_left_ms == null)] | length')" 0 "nodes whose lease is unknown"
 
 step "check reports why the kernel module cannot be loaded, and the consequences"
-check_says() { on n1 sh -c 'netctl check -j || :' | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text)\""; }
+check_says() { on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text)\""; }
 if ! on n1 modprobe -n -q ssi_core; then
 	release=$(uname -r)
 	assert_match "$(check_says ssi_core)" "^warn: the module is installed for kernel .* only, but $release is running"
@@ -53,7 +53,7 @@ fi
 
 step "check fits the terminal"
 [ "$(on n1 sh -c 'netctl check || :' | wc -L)" -le 100 ] || fail "check is wider than 100 columns"
-on n1 script -qec 'stty cols 72; netctl check --color=never || :' /dev/null </dev/null | tee "$TMP/out"
+on n1 script -qec 'stty cols 72; netctl check --no-bpf --color=never || :' /dev/null </dev/null | tee "$TMP/out"
 [ "$(wc -L <"$TMP/out")" -le 72 ] || fail "check is wider than a terminal of 72 columns"
 
 step "an unknown application or node is an error; a filter without matches gives an empty list"

@@ -110,3 +110,10 @@ for name in nothing systemd-tmpfiles-setup ../etc; do
 	assert_fails 1 on n1 netctl unit $name 2>"$TMP/err"
 	assert_eq "$(wc -l <"$TMP/err")" 1 "lines: $(cat "$TMP/err")"
 done
+
+step "the units of the RHEL family get their data directories"
+for unit in redis:/var/lib/redis valkey:/var/lib/valkey mariadb:/srv/maria postgresql:/srv/pgsql postgresql-17:/srv/pgsql; do
+	on n2 sh -c 'mkdir -p /etc/my.cnf.d; echo datadir=/srv/maria >/etc/my.cnf.d/mariadb-server.cnf
+		printf "%s\n" [Service] Environment=PGDATA=/srv/pgsql ExecStart=/bin/true >"/usr/lib/systemd/system/$0.service"' "${unit%:*}"
+	assert_match "$(on n2 netctl unit "${unit%:*}")" " --data ${unit#*:} -- "
+done

@@ -71,10 +71,10 @@ checked()
 {
 	on n1 unshare -m sh -c 'echo 65530 >/tmp/nr; mount --bind /tmp/nr /proc/sys/fs/aio-nr
 		echo 65536 >/tmp/max; mount --bind /tmp/max /proc/sys/fs/aio-max-nr
-		mount --bind /sys/fs/cgroup /var/lib/netssi; netctl check -j || :' |
+		mount --bind /sys/fs/cgroup /var/lib/netssi; netctl check --no-bpf -j || :' |
 		jq -r --arg what "$1" '.[] | select(.what == $what) | "\(.ok): \(.text); \(.remedy)"'
 }
-assert_eq "$(on n1 sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "log" or .what == "aio").ok' | xargs)" \
+assert_eq "$(on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r '.[] | select(.what == "log" or .what == "aio").ok' | xargs)" \
 	"ok ok"
 assert_match "$(checked log)" 'warn: .*cannot be compacted.*; .*local disk'
 assert_match "$(checked aio)" 'fail: 65530 of 65536 .*; raise fs.aio-max-nr'

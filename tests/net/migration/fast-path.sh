@@ -63,7 +63,7 @@ unchanged()
 	ask describe >"$TMP/now"
 	diff "$TMP/before" "$TMP/now" >"$TMP/diff" || fail "fds, options or epoll entries changed: $(grep -m 1 "^<" "$TMP/diff"; grep -m 1 "^>" "$TMP/diff")"
 }
-fastpath_check() { { on "$1" netctl check -j || :; } | jq -r '.. | objects | select(any(.[]; . == "fastpath")) | [.[]] | join(" ")'; }
+fastpath_check() { { on "$1" netctl check --no-bpf -j || :; } | jq -r '.. | objects | select(any(.[]; . == "fastpath")) | [.[]] | join(" ")'; }
 client_replies start
 ask describe >"$TMP/before"
 

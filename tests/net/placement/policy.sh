@@ -44,7 +44,7 @@ assert_fails 1 on n2 pgrep -xf 'sleep 1000'
 step "a probe or hook that run-parts skips is reported"
 for file in probe.d/fans.sh takeover.d/cloud.py; do
 	program n2 /etc/netssi/$file true
-	{ on n2 netctl check -j || :; } | has "$file is not run, because its name has a dot"
+	{ on n2 netctl check --no-bpf -j || :; } | has "$file is not run, because its name has a dot"
 done
 wait_get n1 load '.[1].probe_error | test("fans.sh is not run.*; rename it")' true
 on n2 sh -c 'cd /etc/netssi; rm -r takeover.d; chmod -x probe.d/fans.sh; mv probe.d/fans.sh probe.d/fans'

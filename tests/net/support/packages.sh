@@ -3,6 +3,7 @@
 #
 # Helpers for testing the Debian packages:
 #
+#   make_packages GOAL       run `make deb`, `make bundle` or `make bundle-root`
 #   packages PACKAGE...      build the packages in $TEST_O/deb if needed and list them in $DEBS
 #   bare NAME [MORE...]      create $BARE, a minimal Debian 13 that exposes missing dependencies.
 #                            Its apt cache holds the dependencies of $DEBS and the packages MORE.
@@ -14,12 +15,17 @@
 # Save O as make passed it. cluster_up makes it absolute, which make would treat as a different build.
 made_in=${O:-build}
 
+# Takes a lock, because other tests may build the packages and run dpkg concurrently.
+make_packages()
+{
+	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL O="$made_in" flock "$TEST_O/deb.lock" "$TEST_TOP/scripts/tree" run --bind "$TEST_O" \
+		make -C "$TEST_TOP" --no-print-directory "$1"
+}
+
 packages()
 {
 	local name
-	# Take a lock, because other tests may build the packages and run dpkg concurrently.
-	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL O="$made_in" flock "$TEST_O/deb.lock" "$TEST_TOP/scripts/tree" run --bind "$TEST_O" \
-		make -C "$TEST_TOP" --no-print-directory deb
+	make_packages deb
 	DEBS=()
 	for name; do
 		DEBS+=("$(echo "$TEST_O/deb/${name}"_*.deb)")

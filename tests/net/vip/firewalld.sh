@@ -72,7 +72,7 @@ SIX=fd77::100
 on n1 sh -ec "$(sed "s/ipv4/ipv6/;s/$VIP/$SIX/" <<<"$commands")"
 on n1 netctl vip add $SIX/64
 six() { [ "$(on "$1" timeout "${2:-2}" redis-cli -h $SIX PING 2>/dev/null)" = PONG ]; }
-rpfilter() { on n1 sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "firewalld") | .ok'; }
+rpfilter() { on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r '.[] | select(.what == "firewalld") | .ok'; }
 wait_for "the server answers the client" 10 six client
 assert_eq "$(rpfilter)" warn "result of netctl check"
 assert_fails 1 six n1 3

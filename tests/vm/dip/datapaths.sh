@@ -19,7 +19,7 @@ choose() { on "$1" sh -c "echo 'datapath = $2' >/etc/netssi/netd.conf; systemctl
 has_path() { wait_get "$1" vips ".[0].nodes[] | select(.node == \"$1\") | \"\(.datapath) \(.state)\"" "$2 up" 30; }
 # The loopback_* programs belong to a migrated application's supervisor, not to the data path.
 programs() { on "$1" bpftool -j net show | jq '[.[0].xdp[], (.[0].tc[] | select(.name | startswith("loopback_") | not))] | length'; }
-check_dip() { on "$1" sh -c 'netctl check -j || :' | jq -r '.[] | select(.what == "dip") | "\(.ok): \(.text)"'; }
+check_dip() { on "$1" sh -c 'netctl check --no-bpf -j || :' | jq -r '.[] | select(.what == "dip") | "\(.ok): \(.text)"'; }
 rows() { grep -c '^[0-9]' "$1" || :; }
 rows_past() { [ "$(rows "$1")" -gt "$2" ]; }
 wait_for_progress()

@@ -96,10 +96,10 @@ describe_machine()
 	local role=$1 memory=$NODE_MEMORY cpus=$NODE_CPUS kernel=$KERNEL initrd=$INITRAMFS layer file i
 	[ "$role" = node ] || memory=$CLIENT_MEMORY cpus=${CLIENT_CPUS:-1}
 	layer=$(cat layer)
-	for file in ${layer:+"$layer"/usr/lib/modules/*/vmlinuz}; do
+	for file in ${BASE:+"$BASE"/usr/lib/modules/*/vmlinuz} ${layer:+"$layer"/usr/lib/modules/*/vmlinuz}; do
 		[ -e "$file" ] || continue
 		kernel=$file
-		initrd=$(initramfs "$(basename "${file%/vmlinuz}")" "$layer/usr")
+		initrd=$(initramfs "$(basename "${file%/vmlinuz}")" "${file%/lib/modules/*}")
 	done
 	read -ra machine < <(processor)
 	variant=$role-$(digest <<<"${machine[*]} $memory $cpus $layer $STAGE")
@@ -125,7 +125,7 @@ describe_machine()
 kernel_options()
 {
 	echo "${TSC_KHZ:+tsc=reliable tsc_early_khz=$TSC_KHZ}" \
-		"console=ttyS0 loglevel=5 panic=-1 oops=panic net.ifnames=0 mitigations=off audit=0 apparmor=0 selinux=0" \
+		"console=ttyS0 loglevel=5 panic=-1 oops=panic net.ifnames=0 mitigations=off audit=0" \
 		"random.trust_cpu=on no_timer_check nmi_watchdog=0 watchdog_thresh=60 rcupdate.rcu_cpu_stall_timeout=120" \
 		"cryptomgr.notests systemd.unit=multi-user.target systemd.show_status=0 netssi.role=$*"
 }

@@ -10,6 +10,7 @@
 
 #include "accept_queue.skel.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 /* The program's output is in its global variables, so the iterator itself returns no data. */
 static int run(struct accept_queue *prog, pid_t pid, ino_t listener)
@@ -39,7 +40,7 @@ int accept_queue_each(pid_t pid, ino_t listener, accept_queue_fn *fn, void *arg)
 	struct waiting_connection c;
 	int err;
 
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	if (!prog)
 		prog = accept_queue__open_and_load();
 	err = prog ? run(prog, pid, listener) : -errno;

@@ -11,6 +11,7 @@
 
 #include "empty_messages.skel.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 static struct empty_messages *loaded;
 
@@ -20,7 +21,7 @@ static int load(void)
 
 	if (loaded)
 		return 0;
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	loaded = empty_messages__open_and_load();
 	malloc_trim(0); /* libbpf has freed the kernel's BTF */
 	if (!loaded)

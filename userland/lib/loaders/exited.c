@@ -15,6 +15,7 @@
 #include "bpf/migrate/exited.h"
 #include "exited.skel.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 static struct exited *probe;
 
@@ -38,7 +39,7 @@ static ino_t namespace_of_living(pid_t pid)
 
 int exited_start(void)
 {
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	probe = exited__open();
 	if (!probe)
 		return -errno;

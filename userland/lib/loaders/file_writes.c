@@ -12,6 +12,7 @@
 #include "file_writes.lskel.h"
 #include "userland/lib/loaders/light_skeleton.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 struct write_tracer {
 	struct file_writes *programs;
@@ -79,7 +80,7 @@ struct write_tracer *file_writes_open(const char *cgroup, file_write_fn *fn, voi
 {
 	struct write_tracer *w = must(malloc(sizeof(*w)));
 
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	*w = (struct write_tracer){.programs = light_skeleton_load(file_writes), .fn = fn, .arg = arg};
 	if (w->programs && configure(w->programs, cgroup))
 		w->ring = ring_buffer__new(w->programs->maps.writes.map_fd, on_report, w, NULL);

@@ -13,6 +13,7 @@
 
 #include "lo_block.skel.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 static struct lo_block *loaded;
 static struct bpf_link *ingress_link, *egress_link;
@@ -21,7 +22,7 @@ static int load(void)
 {
 	if (loaded)
 		return 0;
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	loaded = lo_block__open_and_load();
 	return loaded ? 0 : -errno;
 }

@@ -21,6 +21,8 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/loopback_accept.h"
 #include "userland/lib/loaders/unix_access.h"
+#include "userland/lib/loaders/bpf_log.h"
+#include "userland/lib/loaders/clsact.h"
 
 #define DEVICE	 "ssi-lo%d" /* numbered: a previous process's device may still exist */
 #define MTU	 65521	    /* maximum MTU of a TAP device */
@@ -66,6 +68,16 @@ static int make_device(char name[IF_NAMESIZE])
 
 /* ---- BPF programs ---- */
 
+static int attach_filter(unsigned int index, enum clsact_filter filter, const struct bpf_program *program)
+{
+	return clsact_attach((int)index, index == LOOPBACK, filter, bpf_program__fd(program));
+}
+
+static bool uses_filters(void)
+{
+	return !loaded->links.loopback_in;
+}
+
 /*
  * Attaches ahead of other tcx programs, which should not see redirected packets. The links last until this
  * process exits.
@@ -75,6 +87,9 @@ static int attach(unsigned int index)
 	LIBBPF_OPTS(bpf_tcx_opts, first, .flags = BPF_F_BEFORE);
 
 	loaded->links.loopback_in = bpf_program__attach_tcx(loaded->progs.loopback_in, (int)index, &first);
+	if (!loaded->links.loopback_in && errno == EINVAL) /* the kernel has no tcx */
+		return attach_filter(index, CLSACT_LOOPBACK, loaded->progs.loopback_in)
+			       ?: attach_filter(LOOPBACK, CLSACT_LOOPBACK, loaded->progs.loopback_out);
 	if (!loaded->links.loopback_in)
 		return -errno;
 	loaded->links.loopback_out = bpf_program__attach_tcx(loaded->progs.loopback_out, LOOPBACK, &first);
@@ -83,14 +98,18 @@ static int attach(unsigned int index)
 
 static int load(unsigned int index)
 {
+	static int reported;
 	int err;
 
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	loaded = loopback__open();
 	if (!loaded)
 		return -errno;
 	loaded->rodata->device = index;
 	err = loopback__load(loaded) ?: attach(index);
+	if (err && err != reported)
+		bpf_log_report(bpf_log_get());
+	reported = err;
 	if (!err && unix_access_guard(bpf_map__fd(loaded->maps.guests)) < 0)
 		log_info("this kernel has no BPF LSM: only file ownership and mode protect the UNIX sockets "
 			 "of applications from other home nodes");
@@ -136,6 +155,8 @@ void loopback_rest(bool on)
 
 void loopback_close(void)
 {
+	clsact_detach(LOOPBACK, true, CLSACT_LOOPBACK);
+	clsact_detach(LOOPBACK, true, CLSACT_LOOPBACK_KEPT);
 	unlink(PIN);
 	release_all();
 }
@@ -151,12 +172,23 @@ bool loopback_has_ended(void)
 	return access(PIN, F_OK) == 0 || lo_settings_changed();
 }
 
+/* A filter stays anyway, but it must free its place for the next process. The pin records that it exists. */
+static int keep_filter(void)
+{
+	int err = attach_filter(LOOPBACK, CLSACT_LOOPBACK_KEPT, loaded->progs.loopback_out);
+
+	if (err)
+		return err;
+	clsact_detach(LOOPBACK, true, CLSACT_LOOPBACK);
+	return bpf_program__pin(loaded->progs.loopback_out, PIN);
+}
+
 void loopback_outlives(void)
 {
 	if (!loaded)
 		return;
 	unlink(PIN);
-	if (bpf_link__pin(loaded->links.loopback_out, PIN) < 0)
+	if ((uses_filters() ? keep_filter() : bpf_link__pin(loaded->links.loopback_out, PIN)) < 0)
 		log_warn("applications will reach this node's localhost instead of their home node's while "
 			 "ssi-streams restarts: cannot pin " PIN ": %s",
 			 strerror(errno));
@@ -256,9 +288,12 @@ int loopback_hear(uint32_t interface)
 {
 	LIBBPF_OPTS(bpf_prog_attach_opts, first, .flags = BPF_F_BEFORE);
 
-	return loaded ? bpf_prog_attach_opts(bpf_program__fd(loaded->progs.loopback_node), (int)interface,
-					     BPF_TCX_INGRESS, &first)
-		      : -ENODEV;
+	if (!loaded)
+		return -ENODEV;
+	if (uses_filters())
+		return attach_filter(interface, CLSACT_LOOPBACK, loaded->progs.loopback_node);
+	return bpf_prog_attach_opts(bpf_program__fd(loaded->progs.loopback_node), (int)interface,
+				    BPF_TCX_INGRESS, &first);
 }
 
 int loopback_carry(const struct loopback_pair *p, uint32_t interface, uint32_t room)

@@ -14,6 +14,7 @@
 
 #include "remapped.skel.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 #define MINOR_BITS     20      /* minor bits in the kernel's internal dev_t */
 #define CLOCK_SLACK_NS 1000000 /* ns */
@@ -32,7 +33,7 @@ static int load(void)
 
 	if (probe || failed)
 		return failed;
-	libbpf_set_print(NULL);
+	bpf_log_begin();
 	probe = remapped__open_and_load();
 	failed = probe ? remapped__attach(probe) : -errno;
 	if (!failed)

@@ -7,6 +7,7 @@
 #include <bpf/libbpf.h>
 
 #include "unix_access.skel.h"
+#include "userland/lib/kernel/lsm.h"
 
 static struct unix_access *loaded;
 
@@ -23,6 +24,8 @@ int unix_access_guard(int guests)
 {
 	int err;
 
+	if (!lsm_runs_bpf())
+		return -EOPNOTSUPP;
 	loaded = unix_access__open();
 	if (!loaded)
 		return -errno;

@@ -20,6 +20,7 @@
 #include "ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/loaders/bpf_log.h"
 #include "userland/netd/host/bpf/dip_module.h"
 
 /* A callback for the end of loading. The result is in dp->bpf or dp->error. */
@@ -56,8 +57,8 @@ static int check_kernel(struct datapath *dp)
 	struct stat st;
 
 	if (stat("/sys/kernel/btf/vmlinux", &st) || !st.st_size) {
-		datapath_set_error(dp, "this kernel has no BTF (CONFIG_DEBUG_INFO_BTF); boot a kernel with "
-				       "BTF, such as Debian's");
+		datapath_set_error(
+			dp, "this kernel has no BTF (CONFIG_DEBUG_INFO_BTF); boot a kernel that has it");
 		return -ENOTSUP;
 	}
 	return ensure_bpffs(dp);
@@ -83,6 +84,7 @@ struct load_job {
 	bool reused;
 	int err;
 	char error[DATAPATH_ERROR], lsm_error[DATAPATH_ERROR];
+	struct bpf_log log;
 };
 
 /* The verifier runs for about half a second, so drop this worker's real-time priority meanwhile. */
@@ -96,6 +98,7 @@ static void load_work(uv_work_t *work)
 	sched_getparam(0, &usual);
 	sched_setscheduler(0, SCHED_OTHER, &behind);
 	job->err = dip_bpf_load(&job->bpf, NULL, job->self, &job->reused);
+	job->log = *bpf_log_get();
 	if (job->err)
 		snprintf(job->error, sizeof(job->error), "%s", dip_bpf_error());
 	else if (claim_lsm_load(&job->lsm, NULL))
@@ -108,6 +111,8 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 {
 	if (job->err) {
 		datapath_step(dp, DATAPATH_FAILED);
+		if (strcmp(dp->error, job->error)) /* the load is retried */
+			bpf_log_report(&job->log);
 		datapath_set_error(dp, "%s", job->error);
 		return;
 	}

@@ -10,7 +10,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/unit/packages.h"
+#include "userland/lib/util/packaged.h"
 
 #define FACTS_MAX 1000 /* the reply must fit in one message */
 #define DEPTH_MAX 6

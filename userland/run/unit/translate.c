@@ -13,7 +13,7 @@
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/settings.h"
 #include "userland/run/base/cgroup_limits.h"
-#include "userland/run/unit/packages.h"
+#include "userland/lib/util/packaged.h"
 #include "userland/run/unit/properties.h"
 #include "userland/run/unit/syntax.h"
 
@@ -131,7 +131,7 @@ static void add_directories(struct translation *t, const char *key, const char *
 static void add_places(struct translation *t)
 {
 	const char *workdir = field_text(t->unit, "WorkingDirectory");
-	_free_ char *data = packaged_data(field_text(t->unit, "Id"));
+	_free_ char *data = packaged_data(field_text(t->unit, "Id"), field_text(t->env, "PGDATA"));
 
 	add_directories(t, "RuntimeDirectory", "/run/", "RUNTIME_DIRECTORY");
 	add_directories(t, "CacheDirectory", "/var/cache/", "CACHE_DIRECTORY");

@@ -38,6 +38,8 @@
 #include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
 #include "userland/lib/proto/fastpath_probe.h"
+#include "userland/lib/kernel/lsm.h"
+#include "userland/lib/util/installed.h"
 #include "userland/tools/criu_program.h"
 #include "userland/tools/log_disk.h"
 #include "userland/tools/netctl.h"
@@ -56,22 +58,44 @@ static const char *verdict(bool ok, const char *bad)
 	return ok ? "ok" : bad;
 }
 
+/* Distributions backport features, so the release is only reported. */
 static void check_kernel(json_t *list)
 {
-	unsigned int major = 0, minor = 0;
+	bool btf = access("/sys/kernel/btf/vmlinux", R_OK) == 0;
 	struct utsname u;
-	bool ok;
 
 	uname(&u);
-	sscanf(u.release, "%u.%u", &major, &minor);
-	ok = major > 6 || (major == 6 && minor >= 12);
-	/* netssi loads on kernels from 6.1 on, but is untested before 6.12. */
-	add(list, "kernel", verdict(ok, major == 6 && minor >= 1 ? "warn" : "fail"), u.release,
-	    "boot Linux 6.12 or newer (as in Debian 13)");
-	ok = access("/sys/kernel/btf/vmlinux", R_OK) == 0;
-	add(list, "btf", verdict(ok, "fail"),
-	    ok ? "the kernel has BTF type information" : "no /sys/kernel/btf/vmlinux",
-	    "use a kernel with CONFIG_DEBUG_INFO_BTF, such as Debian's");
+	add(list, "kernel", "ok", u.release, "");
+	add(list, "btf", verdict(btf, "fail"),
+	    btf ? "the kernel has BTF type information" : "no /sys/kernel/btf/vmlinux",
+	    "use a kernel with CONFIG_DEBUG_INFO_BTF");
+}
+
+/* See bpf_probe.c. */
+static void check_bpf(json_t *list)
+{
+	char line[256], name[32], ok[8], loss[192], text[256], remedy[PATH_MAX + 64];
+	const char *probe = installed_helper("ssi-bpf-probe");
+	size_t before = json_array_size(list);
+	FILE *f;
+
+	if (geteuid() != 0) {
+		add(list, "bpf", "warn", "the BPF programs were not tested", "run this as root");
+		return;
+	}
+	snprintf(remedy, sizeof(remedy), "use a newer kernel; `%s` prints the reason", probe);
+	setenv("NETSSI_PROBE", probe, 1);
+	f = popen("exec \"$NETSSI_PROBE\" 2>/dev/null", "re");
+	while (f && fgets(line, sizeof(line), f)) {
+		if (sscanf(line, "%31s %7s %191[^\n]", name, ok, loss) != 3)
+			continue;
+		snprintf(text, sizeof(text), "%s does not load, so %s", name, loss);
+		add(list, "bpf", ok, text, remedy);
+	}
+	if (!f || pclose(f) != 0)
+		add(list, "bpf", "fail", "ssi-bpf-probe is missing or has failed", "reinstall netssi");
+	else if (json_array_size(list) == before)
+		add(list, "bpf", "ok", "all BPF programs load", "");
 }
 
 static bool is_mounted(const char *path, long magic)
@@ -116,6 +140,46 @@ static void check_lockdown(json_t *list)
 	    "kernel memory");
 }
 
+static void check_bpf_lsm(json_t *list)
+{
+	char active[256], remedy[320];
+	bool works = lsm_runs_bpf();
+
+	read_line(LSM_LIST, active, sizeof(active));
+	snprintf(remedy, sizeof(remedy), "optional: boot with lsm=%s,bpf", *active ? active : "...");
+	add(list, "lsm", verdict(works, "warn"),
+	    works ? "the BPF security module is active"
+		  : "the BPF security module is off, so only file permissions separate the UNIX sockets of "
+		    "different home nodes",
+	    remedy);
+}
+
+static void check_selinux(json_t *list)
+{
+	char enforce[8];
+
+	read_line("/sys/fs/selinux/enforce", enforce, sizeof(enforce));
+	if (*enforce)
+		add(list, "selinux", verdict(*enforce == '0', "warn"),
+		    *enforce == '0' ? "permissive"
+				    : "enforcing, which is untested: netssi has no policy of its own, so a "
+				      "server may not enter its "
+				      "usual domain. These checks ran in your domain, and the policy may "
+				      "deny more to netd and CRIU",
+		    "migrate a test application, and look for denials with `ausearch -m avc -ts recent`");
+}
+
+static void check_pressure(json_t *list)
+{
+	char line[128];
+
+	read_line("/proc/pressure/cpu", line, sizeof(line));
+	add(list, "psi", verdict(*line, "warn"),
+	    *line ? "the kernel measures pressure"
+		  : "pressure is shown as 0, and balancing underestimates the demand on a saturated node",
+	    "optional: boot with psi=1");
+}
+
 /* Run a program with its output discarded. Returns its exit status, or -1 if it cannot be run. */
 static int quiet_run(char *const argv[])
 {
@@ -152,23 +216,27 @@ static void check_criu(json_t *list)
 {
 	struct criu_program criu;
 	char *const check[] = {criu.path, "--no-default-config", "check", NULL};
-	char text[128];
+	char text[128], remedy[320];
 
 	/* Ignore the administrator's CRIU configuration, as a migration does. */
 	unsetenv("CRIU_CONFIG_FILE");
 	criu_program_probe(&criu);
 	snprintf(text, sizeof(text),
 		 "%s is too old for this kernel: programs with TCP sockets cannot be migrated", criu.version);
+	if (*criu.version)
+		snprintf(remedy, sizeof(remedy), "run `%s check` for details, or try a newer CRIU",
+			 criu.path);
+	else
+		snprintf(remedy, sizeof(remedy), "run `%s criu`; migration requires it", install_command());
 	if (!*criu.version)
-		add(list, "criu", "warn", "not installed", "run `apt install criu`; migration requires it");
+		add(list, "criu", "warn", "not installed", remedy);
 	else if (criu.too_old)
 		add(list, "criu", "warn", text,
-		    "install CRIU 4.2.1 or newer on all nodes and set criu = PATH in netd.conf");
+		    "use the bundle, or install CRIU 4.2.1 or newer and set criu = PATH in netd.conf");
 	else if (geteuid() != 0)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) != 0)
-		add(list, "criu", "fail", "does not work on this kernel",
-		    "run `criu check` for details, or try a newer CRIU");
+		add(list, "criu", "fail", "does not work on this kernel", remedy);
 	else {
 		add(list, "criu", "ok", "works on this kernel", "");
 		check_fast_path(list, criu.path);
@@ -184,7 +252,7 @@ static void check_memory(json_t *list)
 	    : works ? "the kernel tracks only private memory, so migration copies shared memory during the "
 		      "freeze"
 		    : "the kernel does not track dirty pages",
-	    "optional: use Linux 6.11 or later with CONFIG_USERFAULTFD, such as Debian's; without it, "
+	    "optional: use Linux 6.11 or later with CONFIG_USERFAULTFD; without it, "
 	    "migration copies all memory while the program is frozen");
 }
 
@@ -234,15 +302,15 @@ static void check_sock_diag(json_t *list)
 	}
 	nl_close(nl);
 	snprintf(text, sizeof(text), "sockets cannot be listed: the kernel has no%s", missing);
-	snprintf(remedy, sizeof(remedy),
-		 "run `modprobe -a%s`, or use a kernel with INET_DIAG and UNIX_DIAG, such as Debian's",
+	snprintf(remedy, sizeof(remedy), "run `modprobe -a%s`, or use a kernel with INET_DIAG and UNIX_DIAG",
 		 missing);
 	add(list, "sock_diag", verdict(!*missing, "fail"), *missing ? text : "sockets can be listed", remedy);
 }
 
 static void check_modules(json_t *list, const struct core_module *core)
 {
-	bool tipc = have_module("tipc"), tun = access("/dev/net/tun", F_OK) == 0 || have_module("tun");
+	_close_ int tipc_socket = socket(AF_TIPC, SOCK_RDM | SOCK_CLOEXEC, 0);
+	bool tipc = tipc_socket >= 0, tun = access("/dev/net/tun", F_OK) == 0 || have_module("tun");
 
 	add(list, "tipc", verdict(tipc, "warn"), tipc ? "the kernel has TIPC" : "the kernel has no TIPC",
 	    "optional: nodes use TCP instead; a kernel with TIPC detects node failures faster");
@@ -287,23 +355,15 @@ static void check_dynstream(json_t *list)
 		add_missing(list, &m, "the TCP bypass and the in-kernel stream relay");
 }
 
-/*
- * If the list of LSMs is unreadable, assume that it includes bpf. netd reports the actual state in the
- * "listen" field of `netctl status -j`.
- */
 static void check_listen(json_t *list, const struct core_module *core)
 {
-	bool works, lsm;
-	char line[256];
+	bool module = core->queue && core->claims, works = module && lsm_runs_bpf();
 
-	read_line("/sys/kernel/security/lsm", line, sizeof(line));
-	lsm = !*line || strstr(line, "bpf");
-	works = core->queue && core->claims && lsm;
 	add(list, "listen", verdict(works, "warn"),
 	    works ? "listen() waits until the cluster grants the port"
 		  : "listen() does not wait for the cluster: if two nodes race for a port, the loser's "
 		    "socket is closed later",
-	    lsm ? "see ssi_core above" : "boot with lsm=...,bpf to enable BPF LSM programs");
+	    module ? "see lsm above" : "see ssi_core above");
 }
 
 static void check_log(json_t *list)
@@ -467,6 +527,11 @@ static int run_check(struct netctl *c)
 	check_kernel(list);
 	check_mounts(list);
 	check_lockdown(list);
+	if (!netctl_option(c, "no-bpf"))
+		check_bpf(list);
+	check_bpf_lsm(list);
+	check_selinux(list);
+	check_pressure(list);
 	check_criu(list);
 	check_memory(list);
 	core_module_probe(&core);
@@ -491,5 +556,6 @@ static int run_check(struct netctl *c)
 const struct netctl_command cmd_check = {
 	.name = "check",
 	.summary = "check this machine for netssi's requirements and suggest remedies",
+	.options = {{"no-bpf", .help = "do not load the BPF programs, which takes most of the time"}},
 	.run = run_check,
 };

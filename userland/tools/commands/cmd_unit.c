@@ -17,6 +17,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/packaged.h"
 #include "userland/tools/netctl.h"
 
 #define LINE_MAX_LEN 4096
@@ -27,6 +28,7 @@ struct unit {
 	char exec[LINE_MAX_LEN], type[32], user[64], group[64], groups[256];
 	char special[8]; /* prefix characters of ExecStart=; see systemd.service(5) */
 	char state[128]; /* first entry of StateDirectory=, relative to /var/lib */
+	char pgdata[256];
 	bool dynamic_user;
 	bool reloads;
 	char reload[16]; /* reload signal; "" if the service reloads in another way */
@@ -142,6 +144,8 @@ static void setting(struct unit *u, const char *key, const char *value)
 		u->dynamic_user = *value && (strchr("yYtT1", *value) || strcasecmp(value, "on") == 0);
 	else if (strcmp(key, "StateDirectory") == 0)
 		snprintf(u->state, sizeof(u->state), "%.*s", (int)strcspn(value, " :"), value);
+	else if (strcmp(key, "Environment") == 0 && strstr(value, "PGDATA="))
+		sscanf(strstr(value, "PGDATA="), "PGDATA=%255[^ \"']", u->pgdata);
 	else if (strcmp(key, "ExecReload") == 0)
 		reload_signal(u, value);
 	else if (strcmp(key, "AmbientCapabilities") == 0)
@@ -281,40 +285,24 @@ static void use_foreground_command(struct unit *u)
 	}
 }
 
-/* Default data directories of packaged services. They are migrated with the application. */
-static const struct kept {
-	const char *unit, *dir;
-	/* options that make a standby start empty and save nothing; NULL if unsupported */
-	const char *empty;
-} kept[] = {
-	{"redis-server", "/var/lib/redis", "--save '' --dbfilename none.rdb --appendonly no"},
-	{"valkey-server", "/var/lib/valkey", "--save '' --dbfilename none.rdb --appendonly no"},
-	{"mariadb", "/var/lib/mysql", NULL},
-	{"etcd", "/var/lib/etcd", NULL},
-	{"prometheus", "/var/lib/prometheus", NULL},
-};
-
-static const struct kept *kept_of(const struct unit *u)
+/* Returns the options that make a standby start empty and save nothing, or NULL. */
+static const char *empty_options(const struct unit *u)
 {
-	for (size_t i = 0; i < N_COLUMNS(kept); i++)
-		if (strcmp(u->name, kept[i].unit) == 0)
-			return &kept[i];
-	return NULL;
+	return fnmatch("@(redis|valkey)?(-server)", u->name, FNM_EXTMATCH)
+		       ? NULL
+		       : " --save '' --dbfilename none.rdb --appendonly no";
 }
 
+/* Returns true if the service has a data directory, which is migrated with the application. */
 static bool data_dir(const struct unit *u, bool standby, char *out, size_t size)
 {
-	const struct kept *k = kept_of(u);
-	char version[32], cluster[64];
+	char unit[NAME_MAX + 16];
+	_free_ char *data = NULL;
 
-	if (k) {
-		snprintf(out, size, "%s", k->dir);
-		return !standby || !k->empty;
-	}
-	if (sscanf(u->name, "postgresql@%31[0-9]-%63[A-Za-z0-9_.]", version, cluster) != 2)
-		return false;
-	snprintf(out, size, "/var/lib/postgresql/%s/%s", version, cluster);
-	return true;
+	snprintf(unit, sizeof(unit), "%s.service", u->name);
+	data = packaged_data(unit, u->pgdata);
+	snprintf(out, size, "%s", data ?: "");
+	return data && !(standby && empty_options(u));
 }
 
 /*
@@ -323,9 +311,10 @@ static bool data_dir(const struct unit *u, bool standby, char *out, size_t size)
  */
 static void reset_state_directory(struct unit *u, bool standby)
 {
-	char data[128];
+	char data[PATH_MAX], state[PATH_MAX];
 
-	if (!data_dir(u, standby, data, sizeof(data)) || strcmp(data + strlen("/var/lib/"), u->state) != 0)
+	snprintf(state, sizeof(state), "/var/lib/%s", u->state);
+	if (!data_dir(u, standby, data, sizeof(data)) || strcmp(data, state) != 0)
 		return;
 	add_reset(u, "StateDirectory", "");
 	*u->state = '\0';
@@ -333,10 +322,10 @@ static void reset_state_directory(struct unit *u, bool standby)
 
 static void print_exec(FILE *out, const struct unit *u, bool standby)
 {
-	char self[PATH_MAX] = "", data[128], app[80];
+	char self[PATH_MAX] = "", data[PATH_MAX], app[80];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
 	const char *bin = n > 0 ? dirname(self) : "/usr/local/bin";
-	const struct kept *k = standby ? kept_of(u) : NULL;
+	const char *empty = standby ? empty_options(u) : NULL;
 	size_t len;
 
 	snprintf(app, sizeof(app), "%.63s", u->name);
@@ -351,8 +340,8 @@ static void print_exec(FILE *out, const struct unit *u, bool standby)
 		strchr(u->special, ':') ? ":" : "", bin, app, standby ? " --standby" : "",
 		*u->user ? " --user " : "", u->user);
 	if (data_dir(u, standby, data, sizeof(data)))
-		fprintf(out, " --data %s", data);
-	fprintf(out, " -- %s%s%s\n", u->exec, k && k->empty ? " " : "", k && k->empty ? k->empty : "");
+		fprintf(out, strchr(data, ' ') ? " --data \"%s\"" : " --data %s", data);
+	fprintf(out, " -- %s%s\n", u->exec, empty ?: "");
 	if (u->reloads)
 		fprintf(out, "ExecReload=\n");
 	if (*u->reload)
@@ -461,7 +450,7 @@ static bool has_groups(struct unit *u)
 /* Returns 0 if a drop-in can be generated. Otherwise prints the reason and returns an exit status. */
 static int check(struct netctl *c, struct unit *u, bool standby)
 {
-	char data[128];
+	char data[PATH_MAX];
 
 	if (is_node_service(u))
 		return refuse(c, "this system service must stay on its node",

@@ -15,9 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
-#include <linux/lsm.h>
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
@@ -27,16 +25,12 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/lsm.h"
 
 #include "claim_hooks.skel.h"
 
 #define LINKS	   "links"
 #define MODULE_BTF "/sys/kernel/btf/ssi_core"
-#define LSMS_MAX   64
-
-#ifndef __NR_lsm_list_modules
-#define __NR_lsm_list_modules 461
-#endif
 
 struct claim_lsm {
 	struct claim_hooks *skel;
@@ -58,19 +52,6 @@ __attribute__((format(printf, 2, 3))) static int fail(int err, const char *fmt, 
 	vsnprintf(error_text, sizeof(error_text), fmt, ap);
 	va_end(ap);
 	return err;
-}
-
-/* Attaching succeeds even if the BPF LSM is not enabled, so check the list of active LSMs. */
-static bool lsm_runs_bpf(void)
-{
-	uint64_t id[LSMS_MAX];
-	uint32_t size = sizeof(id);
-	long n = syscall(__NR_lsm_list_modules, id, &size, 0);
-
-	for (long i = 0; i < n; i++)
-		if (id[i] == LSM_ID_BPF)
-			return true;
-	return false;
 }
 
 static int reuse(struct bpf_map *map, const char *dir, const char *name)

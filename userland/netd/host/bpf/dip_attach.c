@@ -16,11 +16,11 @@
 #include "dip_bpf_int.h"
 #include "userland/lib/kernel/tcx.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/clsact.h"
 
 #define LINKS "links"
 /* replaces '.' in pin names; bpffs forbids dots, interface names forbid spaces */
-#define DOT	    ' '
-#define TC_PRIORITY 0x5351 /* identifies netd's filters on a shared clsact qdisc */
+#define DOT ' '
 
 /* ---- programs ---- */
 
@@ -137,25 +137,6 @@ static bool is_tc(enum dip_prog prog)
 	return progs[prog].target == TO_DEVICE && prog != DIP_PROG_XDP;
 }
 
-static enum bpf_tc_attach_point clsact_point(int prog)
-{
-	return progs[prog].type == BPF_TCX_EGRESS ? BPF_TC_EGRESS : BPF_TC_INGRESS;
-}
-
-/* Kernels before 6.6 have no tcx, so use a clsact filter that is identified by its priority. */
-static int clsact_attach(enum dip_prog prog, int ifindex, int prog_fd)
-{
-	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = ifindex, .attach_point = clsact_point(prog));
-	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = 1, .priority = TC_PRIORITY, .prog_fd = prog_fd,
-		    .flags = BPF_TC_F_REPLACE);
-	int err = bpf_tc_hook_create(&hook);
-
-	if (err && err != -EEXIST)
-		return dip_bpf_fail(err, "clsact");
-	err = bpf_tc_attach(&hook, &opts);
-	return err ? dip_bpf_fail(err, "tc filter") : 0;
-}
-
 /* Attaches a clsact filter and records it by pinning its program as NAME:IFINDEX:PROG. */
 static int clsact_attach_pinned(const struct dip_bpf *d, enum dip_prog prog, int ifindex, int prog_fd,
 				const char *name)
@@ -168,18 +149,10 @@ static int clsact_attach_pinned(const struct dip_bpf *d, enum dip_prog prog, int
 	if (err)
 		return err;
 	unlink(path);
-	err = clsact_attach(prog, ifindex, prog_fd);
+	err = clsact_attach(ifindex, progs[prog].type == BPF_TCX_EGRESS, CLSACT_DATAPATH, prog_fd);
 	if (err)
-		return err;
+		return dip_bpf_fail(err, "tc filter");
 	return bpf_obj_pin(prog_fd, path) ? dip_bpf_fail(-errno, path) : 0;
-}
-
-static void clsact_detach(int ifindex, int prog)
-{
-	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = ifindex, .attach_point = clsact_point(prog));
-	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = 1, .priority = TC_PRIORITY);
-
-	bpf_tc_detach(&hook, &opts);
 }
 
 /*
@@ -255,7 +228,7 @@ static int link_remove(const char *path, const char *file)
 	int ifindex, prog, fd;
 
 	if (tc && sscanf(tc, ":%d:%d", &ifindex, &prog) == 2) {
-		clsact_detach(ifindex, prog);
+		clsact_detach(ifindex, progs[prog].type == BPF_TCX_EGRESS, CLSACT_DATAPATH);
 	} else {
 		fd = bpf_obj_get(path);
 		if (fd < 0)

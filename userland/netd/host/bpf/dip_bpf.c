@@ -15,6 +15,7 @@
 #include "dip_bpf_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/reuseport.h"
+#include "userland/lib/loaders/bpf_log.h"
 
 #define FLOW_BITS     12
 #define FLOW_BITS_MAX 22
@@ -139,6 +140,10 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	if (err)
 		return err;
 	err = dip__load(d->skel);
+	if (err && geteuid() == 0)
+		return dip_fail(err,
+				"the kernel rejects the BPF programs (%s); see netctl check and netd's log",
+				strerror(-err));
 	if (err)
 		return dip_bpf_fail(err, "cannot load the BPF programs");
 	d->pending_conns = dip_pending_known();
@@ -196,13 +201,6 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 	return err;
 }
 
-static int quiet(enum libbpf_print_level level, const char *fmt, va_list ap)
-{
-	if (level == LIBBPF_WARN && getenv("NETSSI_LIBBPF"))
-		return vfprintf(stderr, fmt, ap);
-	return 0;
-}
-
 int dip_bpf_load(struct dip_bpf **out, const struct dip_bpf_opts *opts, uint16_t self, bool *reused)
 {
 	struct dip_bpf *d;
@@ -210,7 +208,7 @@ int dip_bpf_load(struct dip_bpf **out, const struct dip_bpf_opts *opts, uint16_t
 	bool again = false;
 	int err;
 
-	libbpf_set_print(quiet);
+	bpf_log_begin();
 	opts = opts ? opts : &defaults;
 	err = new_handle(&d, opts->pin_dir);
 	if (err)
@@ -247,7 +245,7 @@ int dip_bpf_open(struct dip_bpf **out, const char *pin_dir)
 	int conf = -1, ports = -1, flows = -1, err;
 	struct dip_bpf *d;
 
-	libbpf_set_print(quiet);
+	bpf_log_begin();
 	err = new_handle(&d, pin_dir);
 	if (err)
 		return err;

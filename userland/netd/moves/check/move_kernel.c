@@ -10,6 +10,7 @@
 #include "move_check.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/kernel/lsm.h"
 
 /* Returns -1 if the kernel has no such limit. */
 static long long read_sysctl(const char *name)
@@ -35,6 +36,21 @@ void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 	move_refuse(refusals, name, remedy, reason);
 }
 
+static void check_profiles(json_t *refusals, json_t *profiles)
+{
+	const char *name;
+	json_t *unused;
+
+	json_object_foreach(profiles, name, unused)
+	{
+		if (!apparmor_has_profile(name))
+			move_refuse(refusals, name,
+				    "install the profile there, and load it with `apparmor_parser -r FILE`",
+				    "this AppArmor profile confines the application, but the target node has "
+				    "not loaded it");
+	}
+}
+
 void move_check_exists(json_t *refusals, const char *path, json_t *need)
 {
 	ino_t inode = (ino_t)field_int(need, "inode");
@@ -43,4 +59,6 @@ void move_check_exists(json_t *refusals, const char *path, json_t *need)
 	if (stat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
 		move_refuse(refusals, path, field_string(need, "remedy") ?: "create it",
 			    field_string(need, "reason") ?: "this path is missing");
+	else
+		check_profiles(refusals, json_object_get(need, "profiles"));
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the units of common Debian packages do not say. Each result may be NULL. */
-#ifndef SSI_RUN_UNIT_PACKAGES_H
-#define SSI_RUN_UNIT_PACKAGES_H
+/* What the units of common packages do not say. Each result may be NULL. */
+#ifndef SSI_PACKAGED_H
+#define SSI_PACKAGED_H
 
-/* Returns the data directory, as the package's configuration sets it. */
-char *packaged_data(const char *unit);
+/*
+ * Returns the data directory, as the package's configuration sets it. `pgdata` is the unit's variable PGDATA,
+ * which the RHEL family uses for PostgreSQL, or "".
+ */
+char *packaged_data(const char *unit, const char *pgdata);
 /* Returns the directory with the configuration. */
 char *packaged_configuration(const char *unit);
 /* Returns the server, if the unit starts it through a script. */

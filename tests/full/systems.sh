@@ -1,0 +1,15 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 3600
+# parts
+# Runs a selection of the namespace tests with the bundle on Debian 12 and on Debian unstable.
+# `make check-net SYSTEM=bookworm` runs all those of `make check`.
+. "${TEST_TOP:?}/tests/lib.sh"
+parts bookworm sid
+tests=(balancing/basic checkpoint/basic exec/basic images/basic migration/basic migration/fast-path services/units
+	state/data-directory state/table streams/tcp streams/unix vip/basic)
+tests=("${tests[@]/#/tests/net/}")
+cd "$TEST_TOP" || exit
+for suite in "${PARTS[@]}"; do
+	FULL='' LANES=1 tests/system "$suite" tests/run --log "$TEST_O/on-$suite/log" net "${tests[@]/%/.sh}"
+done

@@ -1,0 +1,36 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies what `netctl check` and netd report about rejected BPF programs and about other distributions.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+NETD=0 cluster_up 1
+tmpdir
+# says WHAT COMMAND: prints the lines of one check.
+says() { on n1 sh -c "$2 -j || :" | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text); \(.remedy)\""; }
+# Without these capabilities, the verifier applies stricter rules.
+restricted='setpriv --bounding-set -perfmon,-sys_admin'
+
+step "the kernel's version decides nothing, and the probe pins nothing"
+on n1 setarch --uname-2.6 netctl check | tee "$TMP/out"
+assert has '^ok  *kernel  *2\.6' "$TMP/out"
+assert_eq "$(on n1 find /sys/fs/bpf -name 'dip*')" ''
+
+step "check names the loss, and netd logs the verifier's output"
+assert_match "$(says bpf "$restricted netctl check")" '^fail: dip does not load, so this node cannot serve a VIP'
+on n1 $restricted netd >"$TMP/netd" 2>&1 &
+wait_for "netd" 10 on n1 test -S /run/netssi/netd.sock
+on n1 netctl init
+assert_fails 1 on n1 netctl vip add $VIP/24 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'the kernel rejects the BPF programs.*netctl check'
+assert_match "$(cat "$TMP/netd")" 'processed [0-9]+ insns'
+
+step "a remedy names the host's package manager"
+on n1 sh -c 'echo "criu = /missing" >/etc/netssi/netd.conf'
+assert_match "$(says criu 'netctl check --no-bpf')" 'apt install criu'
+on n1 mv /usr/bin/apt /usr/bin/dnf
+assert_match "$(says criu 'netctl check --no-bpf')" 'dnf install criu'
+
+step "SELinux, with a file in place of the kernel's"
+on n1 sh -c 'printf "%s\n" "mount -t tmpfs tmpfs /sys/fs; mkdir /sys/fs/selinux" "echo \$1 >/sys/fs/selinux/enforce" \
+	"netctl check --no-bpf \$2" >/tmp/selinux'
+assert_match "$(says selinux 'unshare -m sh -e /tmp/selinux 1')" '^warn: enforcing, which is untested.*ausearch'
+assert_match "$(says selinux 'unshare -m sh -e /tmp/selinux 0')" '^ok: permissive'

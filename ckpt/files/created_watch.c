@@ -309,12 +309,23 @@ static bool catch_up(void)
 
 /* ---- requests ---- */
 
+/* A directory that a restore has found in place may contain other programs' files, which are not listed. */
+static void add_restored(const char *path)
+{
+	const char *last;
+	_close_ int above = add_path(path, NULL) ? safe_path_above(path, &last, false) : -1;
+	_close_ int dir = above < 0 ? -1
+				    : openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	list.incomplete |= dir >= 0 && !watch_directory(dir, path);
+}
+
 static void add_requested(int from)
 {
 	json_t *paths = created_load(from), *path;
 	size_t i;
 
-	json_array_foreach(paths, i, path) add_path(json_string_value(path), NULL);
+	json_array_foreach(paths, i, path) add_restored(json_string_value(path));
 	json_decref(paths);
 }
 

@@ -157,6 +157,8 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 
 	if (ensure_dir(above, in, last, h) && h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
+	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
+		json_array_append_new(m->files, json_string(name));
 }
 
 void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)

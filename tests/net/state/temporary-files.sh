@@ -149,3 +149,15 @@ job '!filled.write("content"); filled.close()'
 wait $!
 on n1 netctl restore /srv/saved
 assert_eq "$(on n1 cat /tmp/saved)" content
+
+step "a directory that has remained on a node still follows the application after a return"
+on n1 netctl signal saved KILL
+on n1 ssi-run --detach --name visitor python3 /share/shell
+job '!os.mkdir("/var/tmp/visited"); os.chdir("/var/tmp/visited")'
+on n1 touch /var/tmp/visited/other
+on n1 netctl migrate visitor n2
+on n1 netctl migrate visitor n1
+job 'touch later'
+wait_for "the removal on n2" 10 on n2 test ! -e /var/tmp/visited
+on n1 netctl migrate visitor n2
+assert_eq "$(on n2 ls /var/tmp/visited)" later

@@ -120,6 +120,7 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || chdir("/") < 0)
 		return OPTS_ERROR;
+	log_init("ssi-run", LOG_INFO); /* stderr is no longer the journal */
 	run_to_null(0, 0);
 	forget_netd();
 	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));

@@ -174,6 +174,7 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
 /* Like netctl_request() without a result. A netd that is too old to know the request counts as success. */
 int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
+bool netctl_is_unknown_request(json_t *answer);
 /* Print this progress message if the next request takes more than two seconds. */
 __attribute__((format(printf, 2, 3))) void netctl_slow(const struct netctl *c, const char *fmt, ...);
 /*

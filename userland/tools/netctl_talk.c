@@ -180,7 +180,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 }
 
 /* netd has no error code for an unknown request, but all releases give the same advice. */
-static bool is_unknown_request(json_t *answer)
+bool netctl_is_unknown_request(json_t *answer)
 {
 	return field_int(answer, "code") == EXIT_USAGE &&
 	       strstr(field_text(answer, "remedy"), "netctl version");
@@ -191,7 +191,9 @@ int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
 	json_t *answer = NULL;
 	int r = call(c, cmd, args, NULL, &answer);
 
-	r = r < 0 ? netctl_no_answer(r) : is_unknown_request(answer) ? EXIT_OK : netctl_status_of(answer);
+	r = r < 0				? netctl_no_answer(r)
+	    : netctl_is_unknown_request(answer) ? EXIT_OK
+						: netctl_status_of(answer);
 	json_decref(answer);
 	return r;
 }

@@ -52,7 +52,8 @@ begin_migration()
 	on n1 netctl migrate holder n2 >"$TMP/said" 2>&1 &
 	migration=$!
 	wait_get n1 moves '.[0].step' image-complete 60
-	assert_eq "$(held)" "" "locks during the handover"
+	locks=$(held)
+	[ -z "$locks" ] || fail "locks during the handover: $locks; $(for n in n1 n2 client; do echo $n:; on $n cat /proc/locks; done; held)"
 }
 migration_fails()
 {

@@ -39,6 +39,18 @@ assert_eq "$(on n1 ssi-run --volume db:/srv/db sh -c "$describe; echo unsynced >
 assert_eq "$(on n2 ssi-run --volume db:/srv/db --workdir /srv/db cat last)" unsynced
 refuses 'no current copy.*--node n2' n3 ssi-run --volume db:/srv/db true
 
+step "a standby on the mirror's node takes the volume over"
+for node in n2 n1; do
+	on $node ssi-run --detach --standby --name pair --volume db:/srv/db sh -c 'hostname >>/srv/db/hosts; exec sleep 9999'
+done
+hosts_are() { [ "$(on n1 netctl enter pair -- xargs -a /srv/db/hosts)" = "$1" ]; }
+wait_for "the first instance" 20 slowly hosts_are n2
+on n2 pkill -x sleep
+wait_for "the standby" 20 slowly hosts_are "n2 n1"
+on n1 pkill -x sleep
+wait_volume db .app null
+on n2 ssi-run --volume db:/srv/db true
+
 step "a volume in use is protected"
 add_sqlite db
 client_begin db sqlite 7100
@@ -115,7 +127,10 @@ on n1 netctl service del db
 on n1 netctl volume move db n2 n1
 assert_eq "$(nodes_of db)" "n3 n1"
 refuses 'add --yes' n1 netctl volume del db
-on n1 netctl volume del db --yes
+break_disk n3
+assert_match "$(on n1 netctl volume del db --yes)" 'n3: cannot remove'
+repair_disk n3
+wait_volume db .state ''
 for node in n1 n2 n3; do
 	assert no_files $node db
 	assert_fails 1 on $node sh -c 'cat /proc/drbd; losetup; ip xfrm state; false' | { ! grep -E '29000|netssi-volumes|reqid 19371'; }

@@ -41,6 +41,7 @@ step "the mirror's disk fails, and recovers"
 break_disk "$mirror"
 wait_volume db '.copies[1].state' failed
 assert reports 'volume db is degraded'
+refuses 'volume db has a copy that is not current' "$ASK" netctl exec "$owner" --rolling --reboot --wait 3 --ignore-warnings -- true
 client_undisturbed db
 repair_disk "$mirror"
 

@@ -58,6 +58,8 @@ static json_t *problem_of(struct netd *n, const struct volume_value *v)
 	if (volume_is_doubtful(n, v))
 		return json_string("the current copy is unknown after `netctl recover`; name it with `netctl "
 				   "volume revert`");
+	if (v->phase == VOLUME_DELETING && *v->owner.report.error)
+		return json_string(v->owner.report.error);
 	for (int i = 0; v->phase == VOLUME_DELETING && i < VOLUME_FORMER_MAX && v->former[i]; i++)
 		if (!member_alive(n->member, v->former[i]))
 			return json_sprintf("%s is down, and will erase its copy when it returns",

@@ -126,6 +126,8 @@ static void record_result(struct volume_local *l)
 	if (!obj || obj->version != l->version)
 		return;
 	v = *volume_of(obj);
+	if (v.phase == VOLUME_DELETING)
+		v.owner.report = (struct volume_report){0};
 	if (l->step == VOLUME_ERASE)
 		volume_forget(&v, self);
 	else

@@ -167,6 +167,18 @@ static bool publish(struct volume_local *l, const struct kddm_object *obj, const
 	return true;
 }
 
+/* A deleted volume has no owner, so that report is free for the first node that cannot erase its copy. */
+static void publish_erase_error(struct volume_local *l, const struct kddm_object *obj)
+{
+	struct volume_value v = *volume_of(obj);
+
+	if (v.phase != VOLUME_DELETING || !*l->report.error || *v.owner.report.error)
+		return;
+	snprintf(v.owner.report.error, sizeof(v.owner.report.error), "%.63s: %.155s",
+		 member_self_name(l->netd->member), l->report.error);
+	volume_propose(l, obj, &v);
+}
+
 static void examine(struct volume_local *l, const struct drbd_state *drbd)
 {
 	const struct kddm_object *obj = volume_record(l);
@@ -174,8 +186,11 @@ static void examine(struct volume_local *l, const struct drbd_state *drbd)
 	const struct volume_facts f = facts_of(l, v, drbd);
 	const enum volume_step step = volume_next_step(v, &f);
 
-	if (volume_begin(l, step, &f) || !v || !volume_copy_on(v, f.self) || f.migration ||
-	    publish(l, obj, &f))
+	if (volume_begin(l, step, &f) || !v)
+		return;
+	if (volume_is_former(v, f.self))
+		publish_erase_error(l, obj);
+	if (!volume_copy_on(v, f.self) || f.migration || publish(l, obj, &f))
 		return;
 	if (v->owner.node != f.self) {
 		l->report.used_percent = 0;

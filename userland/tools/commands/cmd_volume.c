@@ -104,13 +104,12 @@ static int await_copies(struct netctl *c, json_t **row)
 }
 
 /* A new volume whose first copy cannot be made is deleted, so that the command can be repeated. */
-static int report_problem(struct netctl *c, json_t *row)
+static int report_problem(struct netctl *c, json_t *row, bool is_new)
 {
 	json_auto_t *result = NULL;
 	int r;
 
-	if (c->command != &cmd_volume_create ||
-	    !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
+	if (!is_new || !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
 		return print_error(EXIT_FAILED, "the cluster keeps trying; see `netctl volumes`",
 				   "volume %s is %s: %s", c->arg[0], field_text(row, "state"),
 				   field_text(row, "problem"));
@@ -123,6 +122,15 @@ static int report_problem(struct netctl *c, json_t *row)
 	return r;
 }
 
+/* A command that is repeated after an interruption waits again. */
+static bool is_in_progress(struct netctl *c)
+{
+	json_auto_t *row = NULL;
+
+	read_row(c, &row);
+	return field_equals(row, "state", "creating") || field_equals(row, "state", "syncing");
+}
+
 static int change(struct netctl *c, const char *cmd, json_t *args, const char *done)
 {
 	json_auto_t *result = NULL, *row = NULL;
@@ -130,10 +138,10 @@ static int change(struct netctl *c, const char *cmd, json_t *args, const char *d
 	const bool changed = field_true(json_array_get(result, 0), "changed");
 	_free_ char *copies = NULL;
 
-	if (r || (changed && (r = await_copies(c, &row))))
+	if (r || ((changed || is_in_progress(c)) && (r = await_copies(c, &row))))
 		return r;
 	if (field_string(row, "problem") && c->command != &cmd_volume_del)
-		return report_problem(c, row);
+		return report_problem(c, row, changed && c->command == &cmd_volume_create);
 	copies = copies_text(row);
 	if (netctl_json(c, result))
 		return EXIT_OK;

@@ -224,10 +224,14 @@ static bool quorum_without(const struct node *down, bool plan)
 /* A copy that is being resynchronized is unusable, so neither of a volume's nodes may go down meanwhile. */
 static bool volumes_are_mirrored(const struct node *n)
 {
-	json_auto_t *volumes = query("volumes");
-	json_t *volume, *copy;
+	json_auto_t *answer = NULL;
+	json_t *volumes, *volume, *copy;
 	size_t i, k;
 
+	netdclient_call("volumes", NULL, NULL, NULL, &answer);
+	volumes = json_object_get(answer, "result");
+	if (!volumes && !netctl_is_unknown_request(answer))
+		return problem("netd does not report the state of the volumes");
 	json_array_foreach(volumes, i, volume)
 	{
 		json_array_foreach(json_object_get(volume, "copies"), k, copy)

@@ -57,7 +57,9 @@ on n1 netctl set memory auto
 memory_end
 
 step "a program that stays on one CPU reads the right CPU number"
-memory_begin pinned 8 -- taskset -c 0
+# The library puts the rseq area in a mapping that is large enough to be tracked.
+echo '__thread char large[1 << 20];' | gcc -shared -fPIC -xc - -o "$NETDIR/share/tls.so"
+memory_begin pinned 8 -- taskset -c 0 env LD_PRELOAD=/share/tls.so
 for _ in 1 2 3 4 5 6 7 8; do
 	migrate
 done

@@ -220,9 +220,7 @@ static void *wait_in_epoll(void *unused)
 	return unused;
 }
 
-/* This puts the rseq area, which sched_getcpu() reads, in a mapping that is large enough to be tracked. */
-static __thread char beside_rseq[MIB * PAGE] __attribute__((used));
-
+/* sched_getcpu() reads the rseq area, which may lie in a tracked mapping. */
 static void check_cpu(void)
 {
 	unsigned int cpu;

@@ -148,11 +148,10 @@ step_is() { same_value n2 moves '.[0].step' "$1"; }
 
 gated() { on "$gate" pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
 
-# The target's CRIU receives the memory stream, so it cannot wait at its gate. Its parent is stopped instead.
+# The target's CRIU receives the memory stream, so it cannot wait at its gate. The restore worker is stopped instead.
 hold_restore()
 {
-	# shellcheck disable=SC2016
-	worker=$(on n3 sh -c 'ps -o ppid= -p $(pgrep -o criu)' | xargs)
+	worker=$(on n3 pgrep -n -x ssi-run-init)
 	on n3 kill -STOP "$worker"
 	on n1 rm /run/shut
 }

@@ -25,7 +25,7 @@ static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 	unsigned long n = 0, total = (unsigned long)open_fds_count(pid);
 
 	/* The total is much cheaper to get, and it is enough for a process that is far from its limit. */
-	if (total && total + CRIU_FDS <= limit)
+	if (total + CRIU_FDS <= limit)
 		return total;
 	proc_each_fd(e, pid)
 		if ((unsigned long)e.number < limit)

@@ -20,7 +20,7 @@ clients_continue()
 }
 
 layer postgresql
-cluster up --nodes 2
+cluster up --nodes 2 --owner $$
 cp "$TEST_O/bin/count-client" "$VMDIR/share"
 on client cp /share/count-client /usr/local/bin
 assert_match "$(on n1 sh -c 'echo $(uname -r) $(cat /etc/debian_version)')" '^6\.1\..* 12\.'

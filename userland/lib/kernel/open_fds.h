@@ -26,14 +26,19 @@ static inline bool open_fds_same(pid_t a, pid_t b, int fd)
 	return syscall(SYS_kcmp, a, b, KCMP_FILE, fd, fd) == 0;
 }
 
-/* Returns the number of open fds, or 0 if it is unknown, as on Linux before 6.2. */
+/* Since Linux 6.2, the size of the directory is the number of its entries. */
 static inline long open_fds_count(pid_t pid)
 {
 	char path[64];
 	struct stat st;
+	long n = 0;
 
 	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	return stat(path, &st) == 0 ? (long)st.st_size : 0;
+	if (stat(path, &st) == 0 && st.st_size)
+		return (long)st.st_size;
+	proc_each_fd(e, pid)
+		n++;
+	return n;
 }
 
 /*

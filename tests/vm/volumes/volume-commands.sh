@@ -128,7 +128,7 @@ on n1 netctl volume move db n2 n1
 assert_eq "$(nodes_of db)" "n3 n1"
 refuses 'add --yes' n1 netctl volume del db
 break_disk n3
-assert_match "$(on n1 netctl volume del db --yes)" 'n3: cannot remove'
+refuses 'n3: cannot remove' n1 netctl volume del db --yes
 repair_disk n3
 wait_volume db .state ''
 for node in n1 n2 n3; do

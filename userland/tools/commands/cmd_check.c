@@ -58,14 +58,15 @@ static const char *verdict(bool ok, const char *bad)
 	return ok ? "ok" : bad;
 }
 
-/* Distributions backport features, so the release is only reported. */
-static void check_kernel(json_t *list)
+/* Distributions backport features, so the release counts only if the features are not probed. */
+static void check_kernel(json_t *list, bool probed)
 {
 	bool btf = access("/sys/kernel/btf/vmlinux", R_OK) == 0;
 	struct utsname u;
 
 	uname(&u);
-	add(list, "kernel", "ok", u.release, "");
+	add(list, "kernel", verdict(probed || strverscmp(u.release, "6.1") >= 0, "fail"), u.release,
+	    "use Linux 6.1 or later, or probe for backports by running `netctl check` as root");
 	add(list, "btf", verdict(btf, "fail"),
 	    btf ? "the kernel has BTF type information" : "no /sys/kernel/btf/vmlinux",
 	    "use a kernel with CONFIG_DEBUG_INFO_BTF");
@@ -524,7 +525,7 @@ static int run_check(struct netctl *c)
 	size_t i;
 
 	find_tools();
-	check_kernel(list);
+	check_kernel(list, geteuid() == 0 && !netctl_option(c, "no-bpf"));
 	check_mounts(list);
 	check_lockdown(list);
 	if (!netctl_option(c, "no-bpf"))

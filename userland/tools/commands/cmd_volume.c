@@ -128,7 +128,8 @@ static bool is_in_progress(struct netctl *c)
 	json_auto_t *row = NULL;
 
 	read_row(c, &row);
-	return field_equals(row, "state", "creating") || field_equals(row, "state", "syncing");
+	return field_equals(row, "state", "creating") || field_equals(row, "state", "syncing") ||
+	       field_equals(row, "state", "deleting");
 }
 
 static int change(struct netctl *c, const char *cmd, json_t *args, const char *done)
@@ -140,14 +141,13 @@ static int change(struct netctl *c, const char *cmd, json_t *args, const char *d
 
 	if (r || ((changed || is_in_progress(c)) && (r = await_copies(c, &row))))
 		return r;
-	if (field_string(row, "problem") && c->command != &cmd_volume_del)
+	if (field_string(row, "problem"))
 		return report_problem(c, row, changed && c->command == &cmd_volume_create);
 	copies = copies_text(row);
 	if (netctl_json(c, result))
 		return EXIT_OK;
 	if (changed)
-		printf("volume %s %s%s%s\n", c->arg[0], done, row ? ": " : "",
-		       field_string(row, "problem") ?: copies);
+		printf("volume %s %s%s%s\n", c->arg[0], done, row ? ": " : "", copies);
 	else
 		puts("unchanged");
 	return EXIT_OK;

@@ -57,7 +57,8 @@ int64_t netctl_rate(const char *text)
 	const size_t len = strlen(text);
 	_free_ char *size = must(strndup(text, len > 2 && !strcmp(text + len - 2, "/s") ? len - 2 : len));
 
-	return units_bytes(size) >= RATE_MIN ? units_bytes(size) : -1;
+	/* In a rate, "b" usually means bits. */
+	return !strstr(text, "b/s") && units_bytes(size) >= RATE_MIN ? units_bytes(size) : -1;
 }
 
 int64_t netctl_milliseconds(const char *text)
@@ -404,7 +405,7 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 			       ? NULL
 			       : "specify a duration above 0 with its unit, such as 200ms or 1.5s";
 	case VALUE_RATE:
-		return netctl_rate(text) > 0 ? NULL : "specify bytes per second, at least 100K, such as 50M";
+		return netctl_rate(text) > 0 ? NULL : "specify bytes per second, at least 100kB, such as 50M";
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? NULL
 						      : "specify a signal such as TERM or 15; see `kill -l`";

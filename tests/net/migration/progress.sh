@@ -13,7 +13,7 @@ long_lease
 tmpdir
 
 step "--bandwidth needs a unit and has a minimum"
-for bad in 1000000 10K fast; do
+for bad in 50Mb/s 1000000 10K fast; do
 	says 2 'bytes per second' n1 netctl migrate db n2 --bandwidth $bad
 done
 

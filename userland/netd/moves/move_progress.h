@@ -4,6 +4,7 @@
 #define SSI_MOVE_PROGRESS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct move_source;
@@ -16,6 +17,7 @@ struct move_progress {
 	uint64_t changed;      /* bytes that the application has written to its data directories */
 	uint64_t change_rate;  /* bytes per second, of the data directories ... */
 	uint64_t dirty_rate;   /* ... and of the memory */
+	bool dirty_known;      /* the first iteration measures no rate */
 	uint64_t rate;	       /* bytes per second that are sent */
 	unsigned int throttle; /* the percentage of its CPU time that the application is limited to, or 0 */
 	struct {

@@ -147,6 +147,7 @@ static void rounds_answered(struct move_rounds *r)
 	r->previous_ms = r->ms;
 	r->ms = (uv_hrtime() - r->began) / NS_PER_MS ?: 1;
 	progress->left[PART_IMAGES] = 0;
+	progress->dirty_known = r->n > 0;
 	if (r->n)
 		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
 	r->n++;

@@ -18,7 +18,8 @@ static char *change_text(json_t *o)
 	char size[32], *text;
 
 	print_bytes(field_number(o, "change_rate"), size, sizeof(size));
-	return json_object_get(o, "change_rate") && asprintf(&text, "%s/s", size) > 0 ? text : NULL;
+	return json_is_integer(json_object_get(o, "change_rate")) && asprintf(&text, "%s/s", size) > 0 ? text
+												       : NULL;
 }
 
 static char *time_left_text(json_t *o)
@@ -118,8 +119,8 @@ static void print_copying(json_t *event)
 		return;
 	print_bytes(field_number(event, "left_bytes"), left, sizeof(left));
 	print_bytes(field_number(event, "send_rate"), rate, sizeof(rate));
-	fprintf(stderr, "  %s left, sending %s/s, changing %s, time left %s%c", left, rate, change ?: "?",
-		time_left ?: "unknown", line_is_open ? '\r' : '\n');
+	fprintf(stderr, "  %s left, sending %s/s, changing %s, time left %s%c", left, rate,
+		change ?: "at an unknown rate", time_left ?: "unknown", line_is_open ? '\r' : '\n');
 }
 
 static void print_progress(struct netctl *c, json_t *event)

@@ -119,6 +119,7 @@ static void list_record(const struct command *c, const struct data_value *v, jso
 {
 	const struct data_entry *current = data_current(v);
 	json_t *look = current ? data_look(c->seen, current->node, v->path) : NULL;
+	const char *node;
 
 	if (!current)
 		return;
@@ -129,9 +130,10 @@ static void list_record(const struct command *c, const struct data_value *v, jso
 	{
 		if (has_old_copy(c, v, e))
 			json_array_append_new(rows, old_row(c, v, e));
-		if (e->state || e->old)
-			list_replaced(rows, v, e->node, data_look(c->seen, e->node, v->path), DATA_BEFORE);
 	}
+	/* A replaced directory outlasts its node's entry. */
+	json_object_foreach(c->seen, node, look)
+		list_replaced(rows, v, node, data_look(c->seen, node, v->path), DATA_BEFORE);
 }
 
 static int by_owner(const void *a, const void *b)
@@ -270,6 +272,10 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 	{
 		if (!err && selects(c, data_of(obj)))
 			err = prune_record(c, b, obj);
+	}
+	if (!err && c->node && !json_array_size(c->result) && !member_find(c->netd->member, c->node)) {
+		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: no such node", c->node);
+		return -EPERM;
 	}
 	return err ?: json_array_size(c->result) && !field_true(c->args, "dry_run") ? 0 : KDDM_NO_CHANGE;
 }

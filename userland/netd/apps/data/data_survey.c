@@ -27,10 +27,12 @@ static json_t *count_bytes(const struct survey *s, const char *dir)
 	FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
 	bool in_time = tree;
 	json_int_t bytes = 0;
-	const FTSENT *e;
+	FTSENT *e;
 
 	while (in_time && (in_time = (uint64_t)monotonic_ms() < s->count_until_ms) && (e = fts_read(tree))) {
-		if (e->fts_info == FTS_D)
+		if (e->fts_level == 1 && !strcmp(e->fts_name, DATA_INSIDE)) /* a mount point's other copies */
+			fts_set(tree, e, FTS_SKIP);
+		else if (e->fts_info == FTS_D)
 			bytes += e->fts_statp->st_blocks * 512;
 		else if (e->fts_info == FTS_F)
 			bytes += e->fts_statp->st_blocks * 512 / (json_int_t)(e->fts_statp->st_nlink ?: 1);

@@ -460,6 +460,7 @@ int main(int argc, char **argv)
 	pthread_mutex_init(&all->lock, &shared);
 	start_children(strtoul(argv[2], NULL, 10) * MIB, argc > 3);
 	client.fd = socket(AF_INET, SOCK_STREAM, 0);
+	setsockopt(client.fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
 	if (bind(client.fd, (struct sockaddr *)&address, sizeof(address)) < 0 || listen(client.fd, 1) < 0)
 		need(NULL, "bind");
 	client.fd = accept(client.fd, NULL, NULL);

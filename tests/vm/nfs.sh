@@ -9,6 +9,10 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 
+for node in n1 n2; do
+	on $node systemctl stop mariadb
+done
+
 step "start the NFS server"
 on client sh -ec 'mkdir -p /export /var/lib/nfs/v4recovery; mount -t tmpfs export /export; modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd
 	exportfs -o rw,no_root_squash,no_subtree_check,fsid=0 10.77.0.0/24:/export

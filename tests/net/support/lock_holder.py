@@ -38,7 +38,8 @@ def report(name: str, text: str) -> None:
 
 def locks_of(fd: int) -> list[list[str]]:
     with open("/proc/self/fdinfo/%d" % fd) as f:
-        return [words[2:5] + words[7:] for words in map(str.split, f) if words[0] == "lock:"]
+        first = 3 if sys.argv[2].startswith("/nfs/") else 2  # NFS lists some OFD locks as POSIX locks
+        return [words[first:5] + words[7:] for words in map(str.split, f) if words[0] == "lock:"]
 
 
 def watch(fd: int) -> None:

@@ -155,6 +155,13 @@ static bool app_is_remote(const struct claims *c, const char *app)
 	return objects_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
 }
 
+static bool app_is_here(const struct claims *c, const char *app)
+{
+	struct app_value a;
+
+	return objects_app(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
+}
+
 /* The process name may have changed since the event, through exec or at the end of a restore. */
 static void refresh_comm(struct claims_sock *s)
 {
@@ -452,14 +459,16 @@ static void committed(void *arg, const struct kddm_result *res)
 	put(c);
 }
 
-/* Returns true if a claim may be about to be released, which requires a fresh socket dump first. */
-static bool may_release_claim(struct claims *c)
+/* Only a fresh socket dump may release a claim, or let a socket that may be gone take or keep one. */
+static bool needs_dump(struct claims *c)
 {
 	for (size_t i = 0; i < c->dirty.n; i++) {
-		const struct kddm_object *obj =
-			kddm_find(c->netd->sets.ports, &c->dirty.key[i], sizeof(struct port_key));
+		const struct port_key *k = &c->dirty.key[i];
+		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+		const struct claims_sock *s = sock_for(c, k, 0);
+		const bool ours = obj && obj->owner == self_of(c);
 
-		if (obj && obj->owner == self_of(c) && !sock_for(c, &c->dirty.key[i], 0))
+		if (s ? s->unannounced && (!obj || (ours && !app_is_here(c, s->app))) : ours)
 			return true;
 	}
 	return false;
@@ -471,7 +480,7 @@ static void refresh_sockets(struct claims *c)
 
 	if (!datapath_synced(c->netd->datapath) || c->submitting || !self_of(c))
 		return;
-	if (c->rescan || may_release_claim(c))
+	if (c->rescan || needs_dump(c))
 		claims_socks_scan(c);
 	claims_procs_resolve(c);
 	c->unresolved = false;

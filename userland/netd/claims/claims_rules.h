@@ -21,6 +21,7 @@ struct claims_sock {
 	uint8_t proto;
 	bool loopback, only6; /* only6: a bind to :: does not cover IPv4 */
 	bool seen;	      /* found by the current socket dump */
+	bool unannounced;     /* no event has reported it, so none may report its end */
 	bool resolve;	      /* claims_procs.c must still fill in inode, only6 and pid */
 	/* loop time at which a socket that is about to listen or bind expires; 0 once it has */
 	uint64_t expected_ms;

@@ -214,6 +214,7 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 		.loopback = ipaddr_loopback(&d->addr),
 		.only6 = d->only6,
 		.seen = true,
+		.unannounced = true,
 		.resolve = true,
 	};
 

@@ -42,6 +42,12 @@ bool move_target_supervisor_ready(struct netd *n, const char *app)
 	return t;
 }
 
+/* An application without ports may open one at any time, and the socket must pass the data path's hooks. */
+static bool datapath_is_ready(struct datapath *dp, const char *app)
+{
+	return (datapath_bpf(dp) || !datapath_exposing(dp)) && datapath_serves(dp, app);
+}
+
 static json_t *prepare_refuse(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
@@ -63,7 +69,7 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	if (links_cut_off(n->datapath, member_self(n->member)) & links_used_by(n->datapath, app))
 		return answer_error("choose another node, or repair the link; see `netctl status`",
 				    "the VIP's interface has no link on the node");
-	if (!datapath_serves(n->datapath, app))
+	if (!datapath_is_ready(n->datapath, app))
 		return answer_error("try again in a moment", "the VIP is not configured on the node yet");
 	return NULL;
 }
@@ -192,7 +198,7 @@ static bool must_wait(struct prepare_later *l)
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || (datapath_exposing(dp) && !datapath_serves(dp, app))))
+	if (app && (move_target_find(l->netd, app) || (datapath_exposing(dp) && !datapath_is_ready(dp, app))))
 		return l->ready++ < READY_STEPS;
 	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;

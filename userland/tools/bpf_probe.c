@@ -78,16 +78,17 @@ static void request_log(struct bpf_loader_ctx *loader)
 #define PROBE(name, ...) report(#name, load(#name, name##__elf_bytes), __VA_ARGS__)
 
 /* A light skeleton has no log unless it is loaded a second time. */
-#define PROBE_LIGHT(name, ...)                                                \
-	do {                                                                  \
-		int err = light_skeleton_load(name) ? 0 : -(errno ?: EINVAL); \
-		struct name *again = err ? name##__open() : NULL;             \
-		if (again) {                                                  \
-			request_log(&again->ctx);                             \
-			name##__load(again);                                  \
-			bpf_log_add(light_log);                               \
-		}                                                             \
-		report(#name, err, __VA_ARGS__);                              \
+#define PROBE_LIGHT(name, ...)                                    \
+	do {                                                      \
+		const void *loaded = light_skeleton_load(name);   \
+		int err = loaded ? 0 : -(errno ?: EINVAL);        \
+		struct name *again = err ? name##__open() : NULL; \
+		if (again) {                                      \
+			request_log(&again->ctx);                 \
+			name##__load(again);                      \
+			bpf_log_add(light_log);                   \
+		}                                                 \
+		report(#name, err, __VA_ARGS__);                  \
 	} while (0)
 
 int main(void)

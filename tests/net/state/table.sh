@@ -36,7 +36,8 @@ look()
 start()
 {
 	rm -f "$DIR/$case".*
-	on n1 ssi-run --detach --name "$case" "$@" python3 /share/states.py "$case" /share/states >/dev/null
+	on n1 ssi-run --detach --name "$case" "$@" python3 /share/states.py "$case" /share/states >/dev/null ||
+		fail "$case did not start: $(on n1 netctl logs "$case")"
 	wait_for "$case" 20 said ready
 	assert_eq "$(cat "$DIR/$case.said")" 'ready ok' "$case: $(on n1 netctl logs "$case")"
 	at="where it was started"

@@ -570,6 +570,8 @@ def senders():
     """Unread datagrams from the program's own unconnected sockets, which can be answered."""
     os.makedirs("/run/state-senders", exist_ok=True)
     names = [b"\0state-server", "/run/state-senders/client", b"\0state-client", None]
+    if os.path.exists(names[1]):  # the case `many` leaves it behind
+        os.unlink(names[1])
     server, *clients = socks = [socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in names]
     for s, name in zip(socks, names[:-1]):
         s.bind(name)

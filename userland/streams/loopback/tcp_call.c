@@ -103,14 +103,15 @@ bool tcp_call_is_ambiguous(const struct loopback_pair *p)
 /*
  * Is another client, on this node or a third one, connected to this server from the same port? An unfinished
  * handshake does not count, because its client may have migrated. Neither does an entry that only forwards,
- * because it outlasts its connection.
+ * or the socket that reserves its port, because both outlast the connection.
  */
 static bool is_taken(const struct loopback_pair *p, const char *node)
 {
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
 	struct end *caller, *called;
+	const struct split_conn *c = split_find(p, &caller, &called);
 
-	if (!split_find(p, &caller, &called) || caller->place != END_ELSEWHERE)
+	if (!c || !(caller->place == END_ELSEWHERE || (caller->place == END_GONE && c->reserved)))
 		return is_open(p);
 	return strcmp(caller->node, node) && (end_moves(called->place) || is_open(&back));
 }

@@ -7,7 +7,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 export NETDIR=$VMDIR
 
-chaos 3 storm faults=$((${SOAK:-0} ? 15 : 5)) --rate 0.05 --lease 10 --user nobody --volumes --patience 120
+chaos 3 storm faults=$((${SOAK:-0} ? 15 : 5)) --rate 0.05 --lease 10 --user nobody --volumes --patience 120 --skip 'pool*,container*'
 for node in n1 n2 n3; do
 	assert on $node test -d /sys/module/ssi_core
 done

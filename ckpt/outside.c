@@ -192,7 +192,7 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 	struct ckpt_open *all;
 
 	if (n < 0)
-		return n;
+		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
 	all = ckpt_outside_open(o, pids);
 	n = count_fast_sockets(o, pids, error)
 		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));

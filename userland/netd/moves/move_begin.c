@@ -595,6 +595,7 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 	s->bulk.pace = pace_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;
+	s->conns.avoided = order->avoids_module;
 	s->call = call;
 	if (s->how != MOVE_DRY_RUN)
 		underway_begin(&s->underway, UNDERWAY_MOVE, s->app);

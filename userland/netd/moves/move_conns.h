@@ -13,6 +13,7 @@ struct netd;
 
 struct move_conns {
 	bool apart;    /* ssi_core migrates the connections */
+	bool avoided;  /* an attempt with ssi_core has met new state in its freeze */
 	char why[160]; /* otherwise, the reason why not */
 };
 

@@ -5,6 +5,7 @@
  *
  * - Refusals whose remedy begins with "try again", such as data that the program has yet to read.
  * - State that arose between the check and the freeze. If it lasts, the check of the next attempt names it.
+ *   That attempt leaves the connections to CRIU, which unlike ssi_core also migrates a connect() in progress.
  * - A burst of changes that made the freeze exceed --max-pause. The next attempt pre-copies them.
  * - A port that the application opened between the hold and the freeze, as a proxy constantly does. The next
  *   attempt freezes the application before the hold, which adds the hold to the freeze.
@@ -107,7 +108,8 @@ bool move_source_again(struct move_source *s)
 				   .max_pause_ms = s->max_pause_ms,
 				   .bandwidth = s->bandwidth,
 				   .retries = s->retries,
-				   .until_ns = s->until_ns};
+				   .until_ns = s->until_ns,
+				   .avoids_module = s->conns.avoided};
 
 	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL) {
 		order.how = MOVE_STILL;
@@ -152,5 +154,6 @@ enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *er
 		s->again = AGAIN_OPENED;
 	else if (code == SUPERVISOR_CALLED)
 		s->again = AGAIN_MOMENTARY;
+	s->conns.avoided |= code == SUPERVISOR_CALLED && s->conns.apart;
 	return STEP_FAILS;
 }

@@ -117,6 +117,8 @@ class Run:
     def calm_round(self):
         def operator():
             for action, seed in deck:
+                if self.options.goals and self.is_over():
+                    break
                 self.perform(action, seed)
         deck = iter(self.deal_actions())
         self.journal.together([(operator,)] * OPERATORS)

@@ -20,4 +20,4 @@ os.unlink("/run/shut"); time.sleep(1000)'
 on n1 netctl migrate proxy n2 --dry-run | has 'by ssi_core'
 on n1 touch /run/shut
 assert_eq "$(on n1 netctl migrate proxy n2 -j | jq -r '.[0].connections_by')" criu
-cluster log n1 | has 'migration of proxy: .*handshake is in progress'
+on n1 journalctl -u netd | has 'migration of proxy: .*handshake is in progress'

@@ -3,7 +3,7 @@
 # parts
 # Verifies that the remains of an earlier server or client do not affect its successor.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts listener reservation
+parts listener late_syn reservation
 cluster_up
 cluster_vip
 
@@ -25,6 +25,33 @@ while True: s.accept()[0].send(sys.argv[1].encode())'
 	done
 }
 socket_says() { [ "$(on n1 socat -u unix-connect:/run/app/sock -)" = "$1" ]; }
+
+late_syn()
+{
+	local ports
+	step "the answer to a SYN that reaches the server's former node late does not redirect the connection"
+	on n1 ssi-run --detach --name traveller redis-server --port 6380 --save ''
+	wait_get n1 'ports :6380' length 1
+	on n1 netctl migrate traveller n2
+	assert_eq "$(on n1 redis-cli -p 6380 ping)" PONG
+	ports=$(links_to_n2 | awk '{ sub(/.*:/, "", $3); sub(/.*:/, "", $4); print $3 " . " $4 }' | paste -sd,)
+	on n2 nft "table inet late { chain in { type filter hook input priority 0; tcp sport . tcp dport { $ports } drop; }; }"
+	on n1 python3 -S -c 'import os, socket, time
+s = socket.create_connection(("127.0.0.1", 6380))
+def ping(): s.send(b"ping\n"); assert s.recv(9) == b"+PONG\r\n"
+ping(); open("/share/connected", "w")
+while not os.path.exists("/share/delivered"): time.sleep(0.02)
+ping()' &
+	wait_for "the SYN" 10 link_has_data
+	on n1 netctl migrate traveller n3
+	wait_for "the repeated SYN" 20 test -e "$NETDIR/share/connected"
+	on n2 nft delete table inet late
+	wait_for "the late SYN" 30 eval '! link_has_data'
+	touch "$NETDIR/share/delivered"
+	assert wait $!
+}
+links_to_n2() { on n1 ss -Htnp state established dst 10.77.0.2 | grep ssi-streams; }
+link_has_data() { links_to_n2 | awk '$2 { found = 1 } END { exit !found }'; }
 
 reservation()
 {

@@ -91,6 +91,15 @@ static bool is_syn(const struct packet *p)
 }
 
 /*
+ * A node without the socket also sends resets, the probes of refuse() and those that wake a deferred client. They can
+ * arrive after the client has repeated its SYN and connected elsewhere.
+ */
+static bool locates_sender(const struct packet *p)
+{
+	return !is_syn(p) && !(p->flags & TH_RST) && (p->ack || (p->seq && p->seq != FAR));
+}
+
+/*
  * Learn the sender's node from a packet's origin, whichever node forwarded it. A sender that was presumed
  * gone had migrated before its last known node failed, and must receive the reply, even if that is a reset.
  */
@@ -119,7 +128,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		route_unknown(f, &p, by_lo);
 		return;
 	}
-	if (!by_lo && !is_syn(&p))
+	if (!by_lo && locates_sender(&p))
 		learn_sender(c, sender, f->origin);
 	way = packet_way(sender->place, receiver->place, by_lo);
 	if (c->pending && (way == WAY_HERE || way == WAY_THERE) && !pending_passes(c, &p))

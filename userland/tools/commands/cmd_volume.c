@@ -127,7 +127,8 @@ static bool is_in_progress(struct netctl *c)
 {
 	json_auto_t *row = NULL;
 
-	read_row(c, &row);
+	if (!c->take_args)
+		read_row(c, &row);
 	return field_equals(row, "state", "creating") || field_equals(row, "state", "syncing") ||
 	       field_equals(row, "state", "deleting");
 }

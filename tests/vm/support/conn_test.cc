@@ -144,8 +144,9 @@ TEST_F(Conn, IsSilentOnceExported)
 	const unsigned int pace = 150000; /* bytes per second */
 	Pair moved, other;
 
-	for (Pair *p : {&moved, &other}) {
+	for (Pair *p : {&moved, &other})
 		exchange(*p, 1000000); /* the first segments are not paced */
+	for (Pair *p : {&other, &moved}) {
 		ASSERT_EQ(setsockopt(p->server.fd(), SOL_SOCKET, SO_MAX_PACING_RATE, &pace, sizeof(pace)), 0);
 		ASSERT_EQ(write_all(p->server.fd(), out), out.size());
 	}

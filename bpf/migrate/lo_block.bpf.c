@@ -33,21 +33,25 @@ int lo_block_in(struct __sk_buff *skb)
 	return !on || is_exempt(skb);
 }
 
-/*
- * CRIU restores a connecting socket with a real connect(). Its SYN must not leave yet, because this node does
- * not know whose localhost the application uses, and the restore may still be undone.
- */
-static __always_inline bool is_connecting(struct __sk_buff *skb)
+static __always_inline bool has_state(struct __sk_buff *skb, __u32 state)
 {
 	struct bpf_sock *sk = skb->sk;
 
-	return sk && sk->state == BPF_TCP_SYN_SENT;
+	return sk && sk->state == state;
 }
 
+/*
+ * A listener's retransmitted SYN-ACK always passes, because the kernel abandons the handshake if sending fails.
+ *
+ * CRIU restores a connecting socket with a real connect(). Its SYN must not leave yet, because this node does
+ * not know whose localhost the application uses, and the restore may still be undone.
+ */
 SEC("cgroup_skb/egress")
 int lo_block_out(struct __sk_buff *skb)
 {
-	return !on || (on != LO_BLOCK_BOTH && !is_connecting(skb)) || is_exempt(skb);
+	if (!on || has_state(skb, BPF_TCP_LISTEN) || is_exempt(skb))
+		return true;
+	return on != LO_BLOCK_BOTH && !has_state(skb, BPF_TCP_SYN_SENT);
 }
 
 char _license[] SEC("license") = "GPL";

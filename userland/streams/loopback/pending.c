@@ -333,7 +333,9 @@ bool pending_passes(struct split_conn *c, const struct packet *from)
 		return true;
 	}
 	if (p->state == PENDING_HANDSHAKE && from->flags & TH_SYN) {
-		p->state = PENDING_DONE;
+		/* A queued SYN is obsolete if the SYN-ACK has arrived meanwhile. */
+		if (client->place != END_HERE || local_socket(&from->pair) == TCP_SYN_SENT)
+			p->state = PENDING_DONE;
 	} else if (p->state == PENDING_HANDSHAKE && acks && from->ack == p->client_ack) {
 		p->q.kind = QUEUED_CONNECTION;
 		p->state = PENDING_ABSENT;

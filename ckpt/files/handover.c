@@ -12,7 +12,6 @@
 #include "ckpt/criu/criu_locks.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/task/locks.h"
-#include "userland/lib/appfiles/file_lock.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -59,39 +58,18 @@ void handover_omit(json_t *dirs, json_t *files)
 	}
 }
 
-/*
- * The NFS client lists an OFD lock as a POSIX lock if it was taken under a delegation. Only a lock that belongs
- * to the open file is also listed for a duplicate in another process.
- */
-static enum lock_kind real_kind(pid_t pid, const struct task_lock *lock)
-{
-	_close_ int fd =
-		lock->kind == LOCK_KIND_POSIX ? fds_get(&(struct ckpt_fd){.pid = pid, .fd = lock->fd}) : -1;
-	_procfs_ struct procfs info = {0};
-	struct file_lock listed;
-	char name[32];
-
-	if (fd < 0)
-		return lock->kind;
-	snprintf(name, sizeof(name), "fdinfo/%d", fd);
-	info = procfs_open(0, name);
-	while (procfs_next_line(&info))
-		if (file_lock_parse(info.line, &listed) && !listed.whole && listed.start == lock->start &&
-		    listed.len == lock->length)
-			return LOCK_KIND_OFD;
-	return LOCK_KIND_POSIX;
-}
-
 static void keep_exclusive(json_t *dirs, pid_t pid, const struct task_lock *all, size_t n)
 {
 	const pid_t inner = fds_inner_pid(pid);
 	char path[PATH_MAX];
 
-	for (size_t i = 0; i < n && selected.n < n; i++) {
-		if (all[i].pid == inner && is_exclusive(dirs, task_lock_path(pid, &all[i], path))) {
+	for (size_t i = 0, count; i < n; i += count) {
+		count = task_locks_of_fd(all + i, n - i);
+		if (all[i].pid != inner || !is_exclusive(dirs, task_lock_path(pid, &all[i], path)))
+			continue;
+		for (size_t k = 0; k < count && selected.n < n; k++) {
 			selected.owner[selected.n] = pid;
-			selected.lock[selected.n] = all[i];
-			selected.lock[selected.n++].kind = real_kind(pid, &all[i]);
+			selected.lock[selected.n++] = all[i + k];
 		}
 	}
 }

@@ -20,6 +20,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "ckpt/criu/criu_locks.h"
 #include "ckpt/images/crc32c.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/compress.h"
@@ -228,11 +229,12 @@ static int send_file(struct transfer *t, int dir, const char *name)
 	return err ?: write_all(t, &be, sizeof(be));
 }
 
+/* The image of locks is sent with the other files, because the supervisor may still correct it. */
 static bool is_image(const char *name)
 {
 	const char *dot = strrchr(name, '.');
 
-	return dot && strcmp(dot, ".img") == 0;
+	return dot && strcmp(dot, ".img") == 0 && strcmp(name, CRIU_LOCKS_NAME) != 0;
 }
 
 static int by_name(const void *a, const void *b)

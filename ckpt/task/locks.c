@@ -49,6 +49,15 @@ int task_locks_load(int images, const char *name, struct task_lock **all, size_t
 	return err;
 }
 
+size_t task_locks_of_fd(const struct task_lock *first, size_t n)
+{
+	size_t count = 1;
+
+	while (count < n && first[count].pid == first->pid && first[count].fd == first->fd)
+		count++;
+	return count;
+}
+
 int task_lock_set(struct remote *r, const struct task_lock *lock, int type)
 {
 	const struct flock range = {.l_type = (short)type, .l_start = lock->start, .l_len = lock->length};
@@ -78,25 +87,6 @@ const char *task_lock_error(int err)
 	return err == -EAGAIN ? "another program has taken it" : strerror(-err);
 }
 
-/* The source has found out which of CRIU's POSIX locks are OFD locks. */
-static int correct_kinds(int images, struct task_lock *all, size_t n)
-{
-	_free_ unsigned char *data = NULL;
-	size_t size = 0;
-	const int err = criu_image_load(images, LOCKS_HANDED_FILE, &data, &size);
-	const struct task_lock *handed = (const struct task_lock *)data;
-
-	for (size_t k = 0; !err && k < size / sizeof(*handed); k++) {
-		struct task_lock as_listed = handed[k];
-
-		as_listed.kind = LOCK_KIND_POSIX;
-		for (size_t i = 0; handed[k].kind == LOCK_KIND_OFD && i < n; i++)
-			if (memcmp(&all[i], &as_listed, sizeof(as_listed)) == 0)
-				all[i].kind = LOCK_KIND_OFD;
-	}
-	return err;
-}
-
 /*
  * A process loses its POSIX locks on a file when it closes any fd of that file. CRIU restores the locks first, and
  * then opens and closes each mapped file, such as SQLite's -shm file, so those locks are always taken again.
@@ -109,8 +99,6 @@ int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX]
 	size_t n;
 	int err = task_locks_load(images, late ? LOCKS_LATE_FILE : CRIU_LOCKS_NAME, &all, &n);
 
-	if (!err && late)
-		err = correct_kinds(images, all, n);
 	for (size_t i = 0; !err && i < n; i++) {
 		if (late || all[i].kind == LOCK_KIND_POSIX)
 			err = remote_select(r, all[i].pid) ?: task_lock_set(r, &all[i], all[i].type);

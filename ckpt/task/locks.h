@@ -29,6 +29,8 @@ struct task_lock {
 
 /* Reads CRIU's image of locks. The caller frees *all, even on failure. A missing image has no locks. */
 int task_locks_load(int images, const char *name, struct task_lock **all, size_t *n);
+/* Counts the consecutive locks, of at most `n`, that have the same process and fd as the first. */
+size_t task_locks_of_fd(const struct task_lock *first, size_t n);
 /* Sets the lock to `type`, which may be F_UNLCK, in the selected thread. A conflict is -EAGAIN. */
 int task_lock_set(struct remote *r, const struct task_lock *lock, int type);
 /* Returns `path` with the name of the locked file, or with "" if the process has exited. */

@@ -64,6 +64,7 @@ def run() -> None:
     count = mapped[0]
     while mapped[0] == count:
         mapped[0] = count = count + 1
+        os.close(open_file("ofd"))  # this would release a lock that was restored as a POSIX lock
         report("beat", "")
         time.sleep(0.1)
     report("fault", "the mapped file has %d instead of %d" % (mapped[0], count))

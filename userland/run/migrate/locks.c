@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include "ckpt/files/handover.h"
+#include "ckpt/files/lock_kinds.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/migrate/migrate_int.h"
 
@@ -18,8 +19,10 @@ json_t *migrate_exclusive_dirs(void)
 
 int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	if (!migrate_exclusive_dirs() || migration.terms.checkpoint)
-		return 0;
+	const int err = lock_kinds_correct(pids, migration.dir, error);
+
+	if (err || !migrate_exclusive_dirs() || migration.terms.checkpoint)
+		return err;
 	return handover_select(migrate_exclusive_dirs(), pids, migration.dir, error);
 }
 

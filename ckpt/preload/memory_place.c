@@ -214,9 +214,12 @@ static bool copy_rseq(pid_t pid, struct rseq_copy *copy, bool write)
 
 static int save_rseq(pid_t pid, struct rseq_copies *all)
 {
+	int err = -ESRCH;
+
 	proc_each_thread(e, pid) {
 		struct __ptrace_rseq_configuration rseq = {0};
 
+		err = 0;
 		trace(PTRACE_GET_RSEQ_CONFIGURATION, e.number, sizeof(rseq), &rseq);
 		if (!rseq.rseq_abi_pointer)
 			continue;
@@ -225,7 +228,7 @@ static int save_rseq(pid_t pid, struct rseq_copies *all)
 		if (!copy_rseq(pid, &all->list[all->n++], false))
 			return -EFAULT;
 	}
-	return 0;
+	return err;
 }
 
 static long move_ranges(struct remote *r, const struct plan_entry *p)

@@ -225,10 +225,20 @@ static int update_loop(const struct volume_order *o, const char *suffix)
 
 int backing_grow(const struct volume_order *o)
 {
-	if (check_room(o) || allocate(file_of(o, "meta").path, meta_bytes(o->bytes)) ||
-	    update_loop(o, "meta"))
+	if (size_of(file_of(o, "data").path) < (int64_t)o->bytes && check_room(o))
+		return -1;
+	if (allocate(file_of(o, "meta").path, meta_bytes(o->bytes)) || update_loop(o, "meta"))
 		return -1;
 	return *o->device ? 0 : allocate_data(o) ?: update_loop(o, "data");
+}
+
+bool backing_undo_growth(const struct volume_order *o)
+{
+	const struct volume_path data = file_of(o, "data");
+	const int64_t before = (int64_t)o->bytes_before;
+
+	return size_of(drbd_device(o->number).path) == before &&
+	       (*o->device || size_of(data.path) == before || truncate(data.path, before) == 0);
 }
 
 int backing_erase(const struct volume_order *o)

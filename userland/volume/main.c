@@ -70,12 +70,15 @@ static int probe(const struct volume_order *o)
 static int detach(unsigned int number)
 {
 	static const char *const files[] = {"data", "meta", "ends", "user", "id"};
+	char lock[40];
 
 	if (access(DRBD_PROC, F_OK) == 0 && (drbd_disconnect(number) || drbd_down(number)))
 		return -1;
 	ipsec_port_close((uint16_t)number, false);
 	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
 		unlink(volume_run_file(number, files[i]).path);
+	snprintf(lock, sizeof(lock), "/run/lock/drbd-147-%u", number); /* drbdmeta leaves it behind */
+	unlink(lock);
 	return 0;
 }
 
@@ -116,11 +119,27 @@ static int split(unsigned int number)
 							: fail("the copy is not current");
 }
 
+/* netd's withdrawal of a failed growth can take effect late, so the same record must never cause a growth again. */
+static int grow_or_give_up(const struct volume_order *o)
+{
+	const struct volume_path mark = volume_run_file(o->number, "ungrown");
+	char version[24], failed[sizeof(version)] = "";
+
+	snprintf(version, sizeof(version), "%llu", (unsigned long long)o->version);
+	if (readlink(mark.path, failed, sizeof(failed) - 1) > 0 && !strcmp(failed, version))
+		return -VOLUME_EXIT_UNGROWN;
+	if (!backing_grow(o))
+		return 0;
+	return backing_undo_growth(o) && !replace_symlink(version, mark.path) ? -VOLUME_EXIT_UNGROWN : -1;
+}
+
 /* ext4 punches holes when it initializes the new inode tables, so the image is allocated again at the end. */
 static int grow(const struct volume_order *o)
 {
-	if (backing_grow(o) || drbd_resize(o->number, o->bytes))
-		return -1;
+	const int err = (o->owner ? grow_or_give_up(o) : backing_grow(o)) ?: drbd_resize(o->number, o->bytes);
+
+	if (err)
+		return err;
 	return o->owner ? filesystem_grow(drbd_device(o->number).path, o->bytes) ?: backing_grow(o) : 0;
 }
 
@@ -157,6 +176,7 @@ static int carry_out(const struct volume_order *o)
 	case VOLUME_DETACH:
 		return detach(o->number);
 	case VOLUME_ERASE:
+		unlink(volume_run_file(o->number, "ungrown").path);
 		unlink(volume_device_link(o->name).path);
 		return backing_erase(o);
 	default:

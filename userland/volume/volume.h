@@ -49,6 +49,8 @@ int backing_create(const struct volume_order *o);
 int64_t backing_open(const struct volume_order *o);
 int backing_flush(unsigned int number);
 int backing_grow(const struct volume_order *o);
+/* Frees what a failed backing_grow() has allocated. Returns false if DRBD already uses some of that space. */
+bool backing_undo_growth(const struct volume_order *o);
 int backing_erase(const struct volume_order *o);
 
 /* ---- filesystem.c ---- */

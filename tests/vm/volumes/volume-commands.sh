@@ -87,6 +87,10 @@ assert grep -x 'netssi_volume_used_percent{volume="db"} 9.' "$TMP/metrics"
 assert grep -x 'netssi_volume_copies_current{volume="db"} 2' "$TMP/metrics"
 refuses 'cannot shrink' n1 netctl volume grow db --size 16M
 refuses 'room for only' n1 netctl volume grow db --size 1T
+on n2 chattr +a "$(image db)" # the check for space passes, but the allocation fails
+refuses 'keeps its size, because n2' n1 netctl volume grow db --size 160M
+on n2 chattr -a "$(image db)"
+assert volume_is db '"\(.state) \(.bytes)"' "healthy $((32 << 20))"
 on n3 netctl volume grow db --size 160M
 wait_volume db '.used_percent < 30' true
 for node in n1 n2; do
@@ -136,6 +140,13 @@ for node in n1 n2 n3; do
 	assert_fails 1 on $node sh -c 'cat /proc/drbd; losetup; ip xfrm state; false' | { ! grep -E '29000|netssi-volumes|reqid 19371'; }
 done
 assert_fails 2 on n2 blkid -p "$device"
+
+step "create and grow a volume on a block device"
+on n1 netctl volume create raw --size 16M --copies 1 --nodes "n2:$device"
+refuses 'room for only' n1 netctl volume grow raw --size 1G
+on n1 netctl volume grow raw --size 48M
+assert on n2 ssi-run --volume raw:/srv/raw fallocate -l 30M /srv/raw/file
+on n1 netctl volume del raw --yes
 
 step "a container image uses a volume with one copy"
 rm -rf "$VMDIR/share/layout"

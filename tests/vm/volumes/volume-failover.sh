@@ -41,6 +41,7 @@ step "the mirror's disk fails, and recovers"
 break_disk "$mirror"
 wait_volume db '.copies[1].state' failed
 assert reports 'volume db is degraded'
+assert volume_is db .current 1
 refuses 'volume db has a copy that is not current' "$ASK" netctl exec "$owner" --rolling --reboot --wait 3 --ignore-warnings -- true
 client_undisturbed db
 repair_disk "$mirror"
@@ -106,6 +107,7 @@ cluster kill "$owner"
 repair_disk "$mirror"
 wait_volume db '[.copies[].state] | join(" ")' 'down stale'
 assert reports 'volume db is unavailable'
+refuses 'volume db is unavailable' "$ASK" netctl volume create db --size 48M
 refuses 'no current copy' "$mirror" ssi-run --volume db:/srv/db true
 refuses "all changes since .* only the copy on $owner has.*--yes" "$ASK" netctl volume revert db
 on "$ASK" netctl volume revert db --yes

@@ -35,7 +35,7 @@ inject()
 	power-cut) cluster kill "$2"; declared_dead "$2"; power_on "$2" ;;
 	partition) cluster cut "$2"; declared_dead "$2"; cluster heal "$2" ;;
 	pause) cluster stop "$2"; declared_dead "$2"; cluster cont "$2" ;;
-	netd-killed) cluster netd "$2" kill ;;
+	netd-killed) cluster netd "$2" kill; wait_for netd 20 slowly same_value "$2" vips '.[0].state' up ;;
 	disk-error)
 		break_disk "$2"
 		wait_for "a failed copy" 30 slowly same_value n3 volumes 'any(.[].copies[]; .state == "failed")' true

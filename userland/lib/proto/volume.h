@@ -32,7 +32,8 @@
 #define VOLUME_BYTES_MIN (16LL << 20)
 #define VOLUME_BYTES_MAX (256LL << 40)
 
-#define VOLUME_EXIT_DISK 3 /* the exit status if the copy cannot be flushed */
+#define VOLUME_EXIT_DISK    3 /* the exit status if the copy cannot be flushed */
+#define VOLUME_EXIT_UNGROWN 4 /* the exit status if a growth has failed and the copy has its former size */
 
 enum volume_step {
 	VOLUME_WAIT,
@@ -80,6 +81,8 @@ struct volume_order {
 	char from[VOLUME_FROM_SIZE];	 /* a directory with the initial content, or "" */
 	struct volume_ends ends;
 	char secret[VOLUME_SECRET_SIZE];
+	uint64_t bytes_before; /* the size of this copy in the record */
+	uint64_t version;      /* of the record */
 };
 
 struct volume_path {
@@ -94,6 +97,7 @@ struct volume_path {
  *   NUMBER.data     a symlink to the backing device, and NUMBER.meta to that of DRBD's metadata
  *   NUMBER.ends     the addresses of the last session
  *   NUMBER.user     a symlink to the name of the application that was last allowed to mount the volume
+ *   NUMBER.ungrown  a symlink to the version of the record whose growth has failed
  *   NAME.device     a symlink to the DRBD device
  */
 static inline struct volume_path volume_run_file(unsigned int number, const char *suffix)

@@ -151,9 +151,9 @@ static enum volume_step mirror_step(const struct volume_value *v, const struct v
 		return VOLUME_EVICT;
 	if (is_paired(v))
 		return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : VOLUME_WAIT;
-	return once_isolated(f, v->mirror.bytes < v->bytes ? VOLUME_GROW
-				: f->refused		   ? VOLUME_RECREATE
-							   : VOLUME_WAIT);
+	if (v->mirror.bytes < v->bytes) /* the owner grows first, because it may withdraw the growth */
+		return once_isolated(f, v->owner.bytes == v->bytes ? VOLUME_GROW : VOLUME_WAIT);
+	return once_isolated(f, f->refused ? VOLUME_RECREATE : VOLUME_WAIT);
 }
 
 enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f)

@@ -135,6 +135,22 @@ static void record_result(struct volume_local *l)
 	volume_propose(l, obj, &v);
 }
 
+/* The copies do not connect while their sizes differ, so a growth that the owner cannot make must not stay pending. */
+static void withdraw_growth(struct volume_local *l)
+{
+	const struct kddm_object *obj = volume_record(l);
+	struct volume_value v;
+
+	if (!obj || obj->version != l->version)
+		return;
+	v = *volume_of(obj);
+	v.bytes = v.owner.bytes;
+	if (v.mirror.bytes > v.bytes) /* it was created during the growth */
+		v.mirror.bytes = 0;
+	clear_failure(l);
+	volume_propose(l, obj, &v);
+}
+
 static void on_exited(void *arg, const struct spawn_result *result)
 {
 	struct volume_local *l = arg;
@@ -146,6 +162,8 @@ static void on_exited(void *arg, const struct spawn_result *result)
 		l->report.failed |= provides ||
 				    (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK);
 		volume_step_failed(l, volume_failure(result));
+		if (result->status == VOLUME_EXIT_UNGROWN)
+			withdraw_growth(l);
 		return;
 	}
 	if (provides || (l->delayed_step == l->step && !l->report.failed))
@@ -167,6 +185,8 @@ static struct volume_order order_of(const struct volume_local *l, const struct v
 		return o;
 	o.bytes = v->phase == VOLUME_ALONE || !own->bytes ? v->bytes
 							  : own->bytes; /* a copy grows only in that phase */
+	o.bytes_before = own->bytes;
+	o.version = l->version;
 	o.lease_ms = member_setting_uint(l->netd->member, "lease_ms");
 	o.owner = own == &v->owner;
 	o.stale = !o.owner && v->phase == VOLUME_ALONE;

@@ -122,28 +122,33 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 	return r;
 }
 
-/* A command that is repeated after an interruption waits again. */
-static bool is_in_progress(struct netctl *c)
+/* A repeated command waits again, but `create` accepts an existing volume that lacks only its mirror. */
+static int await_change(struct netctl *c, bool changed, json_int_t bytes, json_t **row)
 {
-	json_auto_t *row = NULL;
+	const bool creates = c->command == &cmd_volume_create;
+	int r = c->take_args ? EXIT_OK : read_row(c, row);
 
-	if (!c->take_args)
-		read_row(c, &row);
-	return field_equals(row, "state", "creating") || field_equals(row, "state", "syncing") ||
-	       field_equals(row, "state", "deleting");
+	if (r || c->take_args || (creates && !changed && field_equals(*row, "state", "degraded")))
+		return r;
+	r = await_copies(c, row);
+	if (*row && field_int(*row, "bytes") < bytes)
+		return print_error(EXIT_FAILED,
+				   "free space on that node; `journalctl -u netd` there has the reason",
+				   "volume %s keeps its size, because %s cannot enlarge its copy", c->arg[0],
+				   field_text(*row, "owner"));
+	return r || !field_string(*row, "problem") ? r : report_problem(c, *row, creates && changed);
 }
 
 static int change(struct netctl *c, const char *cmd, json_t *args, const char *done)
 {
+	const json_int_t bytes = field_int(args, "bytes");
 	json_auto_t *result = NULL, *row = NULL;
 	int r = request(c, cmd, args, &result);
 	const bool changed = field_true(json_array_get(result, 0), "changed");
 	_free_ char *copies = NULL;
 
-	if (r || ((changed || is_in_progress(c)) && (r = await_copies(c, &row))))
+	if (r || (r = await_change(c, changed, bytes, &row)))
 		return r;
-	if (field_string(row, "problem"))
-		return report_problem(c, row, changed && c->command == &cmd_volume_create);
 	copies = copies_text(row);
 	if (netctl_json(c, result))
 		return EXIT_OK;

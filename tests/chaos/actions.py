@@ -3,6 +3,8 @@
 
 An action is a function of the world, a random number generator and the node that receives the commands.
 """
+import time
+
 import jobs
 from journal import until
 from workloads import CHAIN
@@ -34,6 +36,19 @@ def cancel(world, rng, via):
     migration = world.begin_migration(rng, via, app, world.other_node(rng, app))
     if world.cluster.netctl(rng.choice(world.available()), "cancel", app):
         world.journal.count("cancels")
+    migration.join()
+
+
+def prolong(world, rng, via):
+    """Stop the target's restore worker, so that clients retransmit during the freeze. Sometimes cancel afterwards."""
+    app = world.some_app(rng, CHAIN)
+    target = world.other_node(rng, app)
+    migration = world.begin_migration(rng, via, app, target)
+    if worker := world.cluster.on(target, "sh", "-c", "p=$(pgrep -nx ssi-run-init) && kill -STOP $p && echo $p").out:
+        time.sleep(rng.uniform(1, 3.5))
+        world.journal.count("long-freezes")
+        endings = [(world.cluster.netctl, via, "cancel", app)] * rng.randrange(2)
+        world.journal.together(endings + [(world.cluster.on, target, "kill", "-CONT", worker.strip())])
     migration.join()
 
 
@@ -115,4 +130,4 @@ def rejoin(world, rng, via):
 
 # Each action with the number of times that it occurs in a round.
 ACTIONS = {migrate: 40, migrate_peers: 5, migrate_twice: 2, cancel: 5, checkpoint: 3, balance: 1, drain: 2,
-           restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}
+           prolong: 1, restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}

@@ -9,7 +9,7 @@ from remote import servers
 from world import HOME
 
 DATA, STORE = "/srv/db", "/srv/store"
-REDIS = ["redis-server", "--protected-mode", "no", "--save", "", "--appendonly", "yes"]
+REDIS = ["redis-server", "--protected-mode", "no", "--save", "", "--appendonly", "yes", "--hz", "2"]
 DURABLE = ["--appendfsync", "always", "--auto-aof-rewrite-min-size", "64kb"]
 
 

@@ -14,7 +14,8 @@ import time
 BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
 LARGE_PORT = 7006
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
-HEARTBEAT_SECONDS = 0.1
+SLOWDOWN = 10 if os.path.exists("/usr/local/lib/netssi-guest") else 1  # wakeups are expensive in an emulated guest
+HEARTBEAT_SECONDS = 0.1 * SLOWDOWN
 DATAGRAM_SECONDS = 0.01  # the time to serve one, so that a migration often finds others unread
 
 identity = os.urandom(4).hex().encode()
@@ -146,7 +147,7 @@ def change_memory():
         versions[index] = step + 1
         region[at:at + 8] = versions[index].to_bytes(8)
         if step > len(pages) and step % 10 == 0:
-            time.sleep(0.05)
+            time.sleep(0.05 * SLOWDOWN)
 
 
 def main(role, name):

@@ -139,6 +139,7 @@ static bool dump(void *arg)
 		s->t_freeze = uv_hrtime();
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_half_open(s->netd->datapath, s->app);
+	s->queued = move_images_keep_queued(s->app);
 	freeze_watch_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
 	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
 }

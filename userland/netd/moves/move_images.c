@@ -114,17 +114,31 @@ static size_t filter_records(int kind, uint8_t *file, size_t size)
 	return kept;
 }
 
+static int open_queued(const char *app, const char *images, int flags)
+{
+	char path[PATH_MAX];
+
+	if (images)
+		snprintf(path, sizeof(path), "%s/" QUEUED_FILE, images);
+	else
+		snprintf(path, sizeof(path), MOVE_IMAGE_DIR "/%s/" QUEUED_FILE, app);
+	return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+int move_images_keep_queued(const char *app)
+{
+	return open_queued(app, NULL, O_RDONLY | O_CREAT);
+}
+
 void move_images_half_open(struct datapath *dp, const char *app)
 {
-	char path[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + sizeof(QUEUED_FILE) + 4];
 	size_t size = 0;
 	_free_ uint8_t *records = datapath_half_open(dp, app, &size);
 	_close_ int fd = -1;
 
 	if (!size)
 		return;
-	snprintf(path, sizeof(path), MOVE_IMAGE_DIR "/%s/" QUEUED_FILE, app);
-	fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
+	fd = open_queued(app, NULL, O_WRONLY | O_CREAT | O_APPEND);
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
 		loss_report(app, "the affected clients must connect again",
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
@@ -132,17 +146,17 @@ void move_images_half_open(struct datapath *dp, const char *app)
 
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind)
 {
-	char path[PATH_MAX];
+	_close_ int fd = open_queued(app, images, O_RDONLY);
+
+	move_images_queued_from(dp, app, fd, kind);
+}
+
+void move_images_queued_from(struct datapath *dp, const char *app, int fd, int kind)
+{
 	_free_ uint8_t *file = NULL;
-	_close_ int fd = -1;
 	struct stat st;
 	size_t size;
 
-	if (images)
-		snprintf(path, sizeof(path), "%s/" QUEUED_FILE, images);
-	else
-		snprintf(path, sizeof(path), MOVE_IMAGE_DIR "/%s/" QUEUED_FILE, app);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0 || fstat(fd, &st) < 0 || st.st_size <= 0)
 		return;
 	size = st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;

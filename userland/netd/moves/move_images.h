@@ -25,5 +25,11 @@ void move_images_half_open(struct datapath *dp, const char *app);
  * on the source needs only the pending connections, which the dump had to remove from their listeners.
  */
 void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind);
+/*
+ * When a rollback begins, the supervisor may not have saved the queues yet, or may already have deleted the images. The
+ * source therefore opens the file before the dump, and reads it after the thaw. The fd is -1 on failure.
+ */
+int move_images_keep_queued(const char *app);
+void move_images_queued_from(struct datapath *dp, const char *app, int fd, int kind);
 
 #endif

@@ -219,6 +219,7 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 			    answer_why(status, error));
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
+	move_images_queued_from(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
 	datapath_hold_release(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
@@ -241,7 +242,8 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	if (s->dumped && !s->cancel && s->again == AGAIN_NOT && move_program_ran(s->program, s->why))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
-		move_images_queued(s->netd->datapath, s->app, NULL, QUEUED_CONNECTION);
+		if (s->queued < 0) /* netd has restarted */
+			move_images_queued(s->netd->datapath, s->app, NULL, QUEUED_CONNECTION);
 		move_source_ask(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;

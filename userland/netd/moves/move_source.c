@@ -34,7 +34,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	s->netd = n;
 	s->id = id;
 	s->dst = dst;
-	s->stream = -1;
+	s->stream = s->queued = -1;
 	s->pending = 1;
 	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
 	if (objects_app(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
@@ -59,6 +59,7 @@ void move_source_unref(struct move_source *s)
 	strcpy(app, s->app);
 	close_fd(&s->stream);
 	pace_unref(s->bulk.pace);
+	close_fd(&s->queued);
 	json_decref(s->checked);
 	move_localhost_free(&s->localhost);
 	move_program_free(s->program);

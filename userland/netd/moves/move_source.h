@@ -62,6 +62,7 @@ struct move_source {
 	struct move_sent sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
+	int queued; /* see move_images_keep_queued() */
 	struct move_bulk bulk;
 	struct move_data_stream data;
 	struct move_progress progress;

@@ -4,9 +4,8 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdio.h>
-#include <sys/stat.h>
 
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/open_sockets.h"
 
@@ -27,18 +26,14 @@ static void count_connection(void *arg, const struct open_socket *s)
 static void count_process(pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
-	struct stat st;
-	char path[32];
+	const long fds = open_fds_count(pid);
 
 	size.processes++;
 	size.threads += procfs_stat(pid).threads;
 	while (procfs_next_line(&maps))
 		size.mappings++;
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	if (stat(path, &st) < 0)
-		return;
-	size.descriptors += st.st_size; /* the size of this directory is the number of fds */
-	if (st.st_size >= FEW_FDS && open_sockets_prepare())
+	size.descriptors += fds;
+	if (fds >= FEW_FDS && open_sockets_prepare())
 		open_sockets_each(pid, count_connection, NULL);
 }
 

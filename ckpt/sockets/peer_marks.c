@@ -297,14 +297,11 @@ static int act_for_absent(const struct peer_plan *plan, int actor)
 
 /* ---- all steps ---- */
 
-/* A CRIU that is still starting may yet load the library, so only a waiting one counts. */
+/* CRIU has opened its first image by now, so its libraries are loaded. */
 static bool lacks_hooks(pid_t criu)
 {
-	_procfs_ struct procfs maps = {0};
+	_procfs_ struct procfs maps = procfs_open(criu, "maps");
 
-	if (procfs_stat(criu).state != 'S')
-		return false;
-	maps = procfs_open(criu, "maps");
 	while (procfs_next_line(&maps))
 		if (strstr(maps.line, "/ssi-adopt.so"))
 			return false;

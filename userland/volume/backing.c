@@ -138,19 +138,22 @@ static int provide(const struct volume_order *o, const char *path, const char *s
 	return replace_symlink(device, volume_run_file(o->number, suffix).path);
 }
 
-static int drbdmeta(const struct volume_order *o, const char *command)
+/* `option` may be NULL. */
+static int drbdmeta(const struct volume_order *o, const char *command, const char *option)
 {
 	return tool_run(WORDS("drbdmeta", "--force", drbd_device(o->number).path, "v08",
-			      volume_run_file(o->number, "meta").path, "flex-external", command));
+			      volume_run_file(o->number, "meta").path, "flex-external", command, option));
 }
 
+/* By default, DRBD splits all requests into 4 KiB until it has met a peer, which a single copy never does. */
 static int create_meta(const struct volume_order *o)
 {
 	const struct volume_path fresh = file_of(o, "meta.new");
 
 	unlink(fresh.path);
 	if (allocate(fresh.path, meta_bytes(o->bytes)) || provide(o, fresh.path, "meta") ||
-	    drbdmeta(o, "create-md") || allocate(fresh.path, meta_bytes(o->bytes)))
+	    drbdmeta(o, "create-md", "--peer-max-bio-size=1048576") ||
+	    allocate(fresh.path, meta_bytes(o->bytes)))
 		return -1;
 	if (rename(fresh.path, file_of(o, "meta").path) < 0)
 		return fail("cannot rename %s: %m", fresh.path);
@@ -204,7 +207,7 @@ int64_t backing_open(const struct volume_order *o)
 		return fail("%s cannot be read, or does not contain this volume",
 			    *o->device ? o->device : data.path);
 	if (provide(o, data.path, "data") || provide(o, file_of(o, "meta").path, "meta") ||
-	    drbdmeta(o, "apply-al"))
+	    drbdmeta(o, "apply-al", NULL))
 		return -1;
 	/* After an interrupted growth, the metadata may cover less than the order names. */
 	size = MIN(size, (size_of(file_of(o, "meta").path) - (1 << 20)) << 15);

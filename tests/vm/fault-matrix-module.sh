@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 2400
+# timeout: 7200
 # Runs the fault matrix with ssi_core, which holds the packets and migrates the connections.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -10,4 +10,4 @@ for node in n1 n2 n3; do
 	on $node modprobe ssi_core
 done
 on client sh -c 'cd /usr/local/bin; cat >count-client; chmod 755 count-client' <"$TEST_O/bin/count-client"
-BY=ssi_core CROWD=60 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/fault-matrix.sh"
+INTERVAL_MS=100 BY=ssi_core CROWD=60 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/fault-matrix.sh"

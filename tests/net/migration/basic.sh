@@ -15,7 +15,7 @@ step "--dry-run checks the migration and leaves the server in place"
 on n1 netctl migrate redis-server n3 --dry-run
 assert_eq "$(get n1 "ports :6379" '.[0].node')" n2
 
-count_begin -i 10 -c 50
+count_begin -i 10 -c 50 -s 30000
 sent_again() { on client ss -Htin state established dst $VIP | sed -n 's|.* retrans:[0-9]*/\([0-9]*\).*|\1|p' | awk '{n += $1} END {print n + 0}'; }
 
 # Succeed if all threads of the programs $2 on node $1 use the normal scheduling class. Their priority stays

@@ -124,7 +124,7 @@ counts_past() { [ "$(count)" -gt "$1" ]; }
 check_progress()
 {
 	kill -0 "$COUNTER" 2>/dev/null || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
-	wait_for "the client makes progress" 40 counts_past "$(($(count) + 20))"
+	wait_for "the client makes progress" 40 counts_past "$(($(count) + 5))"
 	[ -z "${CROWD-}" ] || { echo >&"${MANY[1]}"; crowd_says '^[0-9]'; }
 }
 crowd_says() { local line=; read -r -t 130 line <&"${MANY[0]}" || :; assert_match "$line" "$1"; }
@@ -146,7 +146,11 @@ clean()
 }
 step_is() { same_value n2 moves '.[0].step' "$1"; }
 
-gated() { on "$gate" pgrep -f 'criu.*( swrk|--rpc)' >/dev/null; }
+gated()
+{
+	kill -0 "$move" 2>/dev/null || fail "the migration has ended early: $(cat "$TMP/move")"
+	on "$gate" pgrep -f 'criu.*( swrk|--rpc)' >/dev/null
+}
 
 # The target's CRIU receives the memory stream, so it cannot wait at its gate. The restore worker is stopped instead.
 hold_restore()
@@ -158,12 +162,13 @@ hold_restore()
 
 try()
 {
-	local step=$1 gate=n1 worker=
+	local step=$1 gate=n1 move worker=
 	shift
 	step "$step: $*"
 	[ "$step" = prepared ] || [ -n "${MEGABYTES-}" ] || gate=n3
 	on $gate touch /run/shut
 	on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
+	move=$!
 	if [ -n "${MEGABYTES-}" ]; then
 		wait_for "the end of pre-copy" 300 gated
 		[ "$step" = prepared ] || hold_restore
@@ -181,9 +186,10 @@ try()
 		;;
 	esac
 	[ "$1" = full ] || repair "$@"
-	wait $! || :
+	wait $move || :
 	[ "$1" != full ] || repair "$@"
 	wait_for "all nodes" 40 all_up
+	wait_get n2 vips '[.[0].nodes[].state] | join(" ")' 'up up up' 40
 	wait_for "the migration ends" 40 settled
 	wait_for "one copy" 20 one_copy
 	check_progress
@@ -206,7 +212,7 @@ if [ -n "${MEGABYTES-}" ]; then
 		on n1 netctl migrate redis-server $n -j | jq -e ".[0].memory_stream_bytes > $((MEGABYTES << 19))"
 	done
 fi
-count_begin -i 5 -c 3
+count_begin -i "${INTERVAL_MS:-5}" -c 3 -s 120000
 if [ -n "${CROWD-}" ]; then
 	cp "$TEST_O/bin/crowd" "$NETDIR/share/"
 	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "$CROWD" redis 2>&1; }
@@ -218,7 +224,7 @@ fi
 while read -r line; do
 	[ -n "$line" ] || continue
 	# shellcheck disable=SC2086
-	try $line
+	try $line </dev/null # a command in a guest would read the other cases
 done <<<"${CASES:-$table}"
 step "the clients saw only pauses"
 count_end

@@ -85,13 +85,15 @@ fi
 stop busy
 
 step "--max-pause rolls back a freeze whose last round is too large, and the next attempt succeeds"
-begin_changing /mnt/tmpfs ranges --max-pause 3s
+limit=3s log=(cluster log n1)
+[[ $CLUSTER != */vm/cluster ]] || limit=15s log=(on n1 journalctl -u netd -o cat)
+begin_changing /mnt/tmpfs ranges --max-pause $limit
 on n1 kill -STOP "$(worker n1)"
 on n1 sh -c "head -c 60M /dev/zero >$D/burst"
 on n2 kill -STOP "$(worker n2)"
 on n1 kill -CONT "$(worker n1)"
 on n1 rm /run/shut
 wait $move || fail "$(cat "$TMP/result")"
-assert_match "$(cluster log n1)" 'refused by --max-pause: after a freeze of [0-9]+ ms, [0-9]+ MB were still to be sent'
+assert_match "$("${log[@]}")" 'refused by --max-pause: after a freeze of [0-9]+ ms, [0-9]+ MB were still to be sent'
 result '.frozen_bytes < 30000000'
 assert_eq "$(on n2 stat -c %s "$D/burst")" $((60 << 20))

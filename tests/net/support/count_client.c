@@ -34,7 +34,7 @@
 #include <unistd.h>
 
 #define MAX_CONNECTIONS 1024
-#define ANSWER_MS	30000 /* a connection is broken after this long without a reply */
+#define ANSWER_MS	30000 /* a connection is broken after this long without a reply, or after -s if longer */
 #define ATTEMPT_MS	20
 
 struct conn {
@@ -129,7 +129,7 @@ static long incr(struct conn *c, long number)
 	if (send(c->fd, buf, len, MSG_NOSIGNAL) != len)
 		return -1;
 	for (;;) {
-		int n = poll(&p, 1, ANSWER_MS);
+		int n = poll(&p, 1, opt.silent_ms > ANSWER_MS ? (int)opt.silent_ms : ANSWER_MS);
 
 		if (n < 0 && errno == EINTR && !stop)
 			continue;

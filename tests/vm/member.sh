@@ -62,7 +62,7 @@ on n3 netctl signal nap KILL
 wait_get n3 apps length 0
 on n3 systemctl stop netd
 on n3 netd --cleanup
-kernel | tee /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "netd --cleanup left the state shown above"
+kernel | tee -a /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "netd --cleanup left the state shown above"
 assert_eq "$(on n3 sh -c 'lsmod | grep -c "^ssi_core" || :')" 0 "modules"
 assert_eq "$(on n3 ip -o link show ssi-hold 2>/dev/null)" "" "hold device"
 assert_eq "$(on n3 cat /proc/sys/net/ipv4/conf/eth0/accept_local)" 0 accept_local

@@ -40,6 +40,21 @@ calm()
 }
 wait_for "$alerts inactive alerts" 20 calm
 
+step "a stale copy and a full volume raise alerts"
+cat >"$NETDIR/share/volumes.yml" <<'END'
+rule_files: [netssi.rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'netssi_volume_copies_wanted{volume="db"}', values: 2x9}
+      - {series: 'netssi_volume_copies_current{volume="db"}', values: 2 1x8}
+      - {series: 'netssi_volume_used_percent{volume="db"}', values: 89x4 90x4}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'count(ALERTS{volume="db", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 8m, expr: 'count(ALERTS{volume="db", alertstate="firing"})', exp_samples: [{labels: '{}', value: 2}]}
+END
+on client promtool test rules /share/volumes.yml
+
 step "every dashboard query returns data"
 has_data() { [ "$(api query '.data.result != []' --data-urlencode "query=$1")" = true ]; }
 jq -r '.panels[].targets[].expr' "$monitoring/netssi-dashboard.json" >"$TMP/asked"

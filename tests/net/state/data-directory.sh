@@ -316,7 +316,7 @@ logged() { [ "$(on "$1" sh -c 'cat /var/log/logs/log | wc -l')" -gt "$2" ]; }
 wait_for "lines" 5 logged n1 20
 on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # a different mode is not a mismatch
 on n2 sh -c 'cp /etc/netssi/criu /run/criu
-	sed -i "2i (until [ -e /var/log/logs/log ]; do :; done; kill -KILL \$\$) &" /etc/netssi/criu'
+	sed -i "2i chrt -f 99 sh -c \"until [ -e /var/log/logs/log ]; do sleep 0.001; done; kill -KILL \$\$\" &" /etc/netssi/criu'
 assert_fails 1 on n1 netctl migrate logs n2
 assert_eq "$(on n2 ls /var/log/logs)" "" "files left by an aborted migration"
 on n2 cp /run/criu /etc/netssi/criu

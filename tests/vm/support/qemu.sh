@@ -184,6 +184,7 @@ qemu()
 		machine+=(-incoming "file:$saved/state")
 	fi
 	# In its own session, each guest gets as much CPU time as a node in namespaces (see autogroups in sched(7)).
-	exec setsid qemu-system-x86_64 -name "$node" "${machine[@]}" -global "virtio-net-pci.mac=$(mac_of "$node")" \
+	# The emulator spends much time in a hash table on its heap, which huge pages make cheaper to reach.
+	GLIBC_TUNABLES=glibc.malloc.hugetlb=1 exec setsid qemu-system-x86_64 -name "$node" "${machine[@]}" -global "virtio-net-pci.mac=$(mac_of "$node")" \
 		-append "$(kernel_options "$role" "netssi.node=$node netssi.host=$(host_number "$node")" "$(cat options)")"
 }

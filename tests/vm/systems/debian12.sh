@@ -21,6 +21,7 @@ clients_continue()
 
 layer postgresql
 cluster up --nodes 2 --owner $$
+at_exit '[ $rc = 0 ] || for n in n1 n2; do on $n sh -c "systemctl list-jobs; ps -eo pid,stat,wchan:30,args; journalctl -n 100"; done'
 cp "$TEST_O/bin/count-client" "$VMDIR/share"
 on client cp /share/count-client /usr/local/bin
 assert_match "$(on n1 sh -c 'echo $(uname -r) $(cat /etc/debian_version)')" '^6\.1\..* 12\.'
@@ -48,14 +49,14 @@ on client $psql -c 'create table acknowledged (n serial)'
 
 touch "$TMP"/{rows,local}
 echo 'insert into acknowledged default values returning n \watch 1' | on client $psql >"$TMP/rows" &
-on n1 /share/count-client -i 1000 -k local 127.0.0.1 >"$TMP/local" &
+on n1 /share/count-client -i 1000 -s 30000 -k local 127.0.0.1 >"$TMP/local" &
 local_client=$!
-count_begin -i 1000 -c 40
+count_begin -i 1000 -c 40 -s 30000
 clients_continue
 
 for node in n2 n1; do
 	step "migrate both to $node"
-	on n1 netctl migrate cache $node -j | tee /dev/stderr | jq -e '.[0].fast_sockets >= 32'
+	on n1 netctl migrate cache $node -j | tee -a /dev/stderr | jq -e '.[0].fast_sockets >= 32'
 	on n1 netctl migrate db $node
 	clients_continue
 	assert_eq "$(on $node ps -o user= -C redis-server,postgres | sort -u | xargs)" 'postgres redis'

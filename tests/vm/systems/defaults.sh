@@ -19,6 +19,7 @@ load_profile()
 			network inet6,
 			/usr/bin/redis-check-rdb mr,
 			/proc/** r,
+			/proc/ r,
 			/sys/** r,
 		}
 	END

@@ -22,10 +22,14 @@ SLOW=2 cluster_vip 2
 
 redis n1
 wait_for "an answer" 20 answers
+on client sh -c 'cd /usr/local/bin; cat >count-client; chmod 755 count-client' <"$TEST_O/bin/count-client"
+tmpdir
+count_begin -i 1000 -c 40 -s 30000
 session
 id=$(in_session client id)
 for node in n2 n1; do
 	step "migrate to $node: $(on $node netctl version | xargs)"
-	on n1 netctl migrate redis-server $node
+	on n1 netctl migrate redis-server $node -j | tee -a /dev/stderr | jq -e '.[0].fast_sockets >= 32'
 	assert_eq "$(in_session client id)" "$id" "the connection"
 done
+count_end

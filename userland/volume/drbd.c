@@ -187,7 +187,7 @@ static int save_ends(const struct volume_order *o)
 		       : fail("cannot write to " VOLUME_RUN_DIR ": %m");
 }
 
-/* netd disconnects when the other node is declared dead, so the timeouts matter only if just this link fails. */
+/* The ping detects a dead node at about the time at which its lease expires. */
 int drbd_connect(const struct volume_order *o)
 {
 	const uint32_t lease_ds = MIN(o->lease_ms / 100, 300);
@@ -205,7 +205,7 @@ int drbd_connect(const struct volume_order *o)
 	mnl_attr_put_u32(nlh, NET_PROTOCOL, PROTOCOL_C);
 	mnl_attr_put_u32(nlh, NET_CONNECT_S, 1);
 	mnl_attr_put_u32(nlh, NET_TIMEOUT_DS, MAX(2 * lease_ds, 60));
-	mnl_attr_put_u32(nlh, NET_PING_S, 2);
+	mnl_attr_put_u32(nlh, NET_PING_S, 1);
 	mnl_attr_put_u32(nlh, NET_PING_TIMEOUT_DS, lease_ds);
 	mnl_attr_put_u32(nlh, NET_SOCKET_CHECK_DS, 1);
 	mnl_attr_put_u32(nlh, NET_BUFFERS, 8192);
@@ -214,20 +214,35 @@ int drbd_connect(const struct volume_order *o)
 	return save_ends(o) ?: check(submit(nlh), "connect");
 }
 
-/* An orderly disconnect would outdate the mirror, and would let the owner write without the cluster's consent. */
-int drbd_disconnect(unsigned int number)
+/* The request fails if DRBD has dropped the connection. */
+static void request_disconnect(unsigned int number, bool force)
 {
 	_close_ int fd = open(volume_run_file(number, "ends").path, O_RDONLY | O_CLOEXEC);
 	struct nlmsghdr *nlh = request(DISCONNECT, NO_MINOR);
 	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
-	struct drbd_state state;
 	struct volume_ends ends;
 
 	if (read(fd, &ends, sizeof(ends)) == sizeof(ends)) {
 		put_ends(nlh, &ends);
 		mnl_attr_nest_end(nlh, nest);
-		submit(with_force(nlh, NEST_DISCONNECT, true)); /* fails if DRBD has dropped the connection */
+		submit(with_force(nlh, NEST_DISCONNECT, force));
 	}
+}
+
+void drbd_outdate_mirror(unsigned int number)
+{
+	struct drbd_state state;
+
+	if (!drbd_state_read(number, 1, &state) && state.link >= DRBD_SYNCING &&
+	    (state.primary || state.peer_primary))
+		request_disconnect(number, false);
+}
+
+int drbd_disconnect(unsigned int number)
+{
+	struct drbd_state state;
+
+	request_disconnect(number, true);
 	return drbd_state_read(number, 1, &state) || state.link != DRBD_STANDALONE
 		       ? fail("DRBD cannot disconnect")
 		       : 0;

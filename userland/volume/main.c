@@ -72,6 +72,7 @@ static int detach(unsigned int number)
 	static const char *const files[] = {"data", "meta", "ends", "user", "id"};
 	char lock[40];
 
+	drbd_outdate_mirror(number);
 	if (access(DRBD_PROC, F_OK) == 0 && (drbd_disconnect(number) || drbd_down(number)))
 		return -1;
 	ipsec_port_close((uint16_t)number, false);
@@ -160,6 +161,8 @@ static int carry_out(const struct volume_order *o)
 	case VOLUME_CONNECT:
 		return drbd_connect(o);
 	case VOLUME_ISOLATE:
+		if (o->owner)
+			drbd_outdate_mirror(o->number);
 		return isolate(o->number);
 	case VOLUME_PROMOTE: /* the record says that this copy is current, even if it is new to DRBD */
 		return drbd_promote(o->number, state_of(o->number).disk < DRBD_CONSISTENT);

@@ -29,6 +29,11 @@ int replace_symlink(const char *target, const char *path);
 struct volume_path drbd_device(unsigned int number);
 int drbd_attach(unsigned int number, uint64_t bytes);
 int drbd_connect(const struct volume_order *o);
+/*
+ * Tries to disconnect with the peer's consent, which marks the mirror as outdated instead of holding the owner's
+ * writes. DRBD 8.4 never completes a flush that is in progress when it begins to hold writes.
+ */
+void drbd_outdate_mirror(unsigned int number);
 int drbd_disconnect(unsigned int number);
 int drbd_promote(unsigned int number, bool force);
 /* Waits a few seconds for the file system to be unmounted. */

@@ -18,7 +18,7 @@ extern "C" {
 }
 
 namespace {
-enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES };
+enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_OUTDATING };
 enum App : uint8_t { ABSENT, RUNS, FROZEN, RESTORED };
 enum Offer : uint8_t { NO_OFFER, PROPOSED, RECORDED };
 enum Listening : uint8_t { DEAF, OLD_SECRET, NEW_SECRET };
@@ -279,6 +279,19 @@ class Explorer {
 		w.node[i].cached &= defect == NO_FLUSH;
 	}
 
+	/* The attempt can also fail, which is the same as losing the link first. A power cut erases the mark. */
+	void outdate_mirror(World &w) const
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (!w.linked || w.record.owner != i || !n.primary)
+			return;
+		if (defect != NO_OUTDATING)
+			peer.disk = std::min<uint8_t>(peer.disk, DRBD_OUTDATED);
+		n.diverged = true;
+		w.linked = false;
+	}
+
 	static void promote(Node &n)
 	{
 		n.primary = n.diverged = true;
@@ -313,6 +326,7 @@ class Explorer {
 			n.isolated = false;
 			return "connects";
 		case VOLUME_ISOLATE:
+			outdate_mirror(w);
 			isolate(w);
 			return "isolates";
 		case VOLUME_SPLIT:
@@ -522,7 +536,8 @@ TEST(VolumeModel, LosesNoCommitAndAlwaysRecovers)
 
 TEST(VolumeModel, NeedsEverySafeguard)
 {
-	for (Defect defect : {NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES})
+	for (Defect defect :
+	     {NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_OUTDATING})
 		EXPECT_NE(Explorer(defect).explore(), "") << "defect " << defect;
 }
 } // namespace

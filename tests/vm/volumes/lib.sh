@@ -28,7 +28,7 @@ volumes_up()
 }
 
 # Each query takes much CPU time in an emulated guest.
-slowly() { "$@" || { sleep 0.7; false; }; }
+slowly() { "$@" || { sleep 0.5; false; }; }
 volume() { get $ASK volumes ".[] | select(.volume == \"$1\") | $2"; }
 volume_is() { [ "$(volume "$1" "$2" 2>/dev/null)" = "$3" ]; }
 wait_volume() { wait_for "volume $1: $2 = $3" 40 slowly volume_is "$@"; }
@@ -83,6 +83,19 @@ verify_copies()
 	assert on "$(owner "$1")" e2fsck -fn "/dev/drbd$(volume "$1" .port)"
 	assert_eq "$(on "$(mirror "$1")" sh -c "$sum" "${arguments[@]}")" "$(on "$(owner "$1")" sh -c "$sum" "${arguments[@]}")" "the mirror's checksum"
 }
+
+# flushes_begin NODE keeps a flush in progress on the volume db, and flushes_end NODE fails if one has never ended.
+flushes_begin()
+{
+	on "$1" sh -c 'python3 -Sc "$0" /proc/$(pgrep -x python3)/root/srv/db/db' 'import os, sys
+fd = os.open(sys.argv[1], os.O_RDONLY)
+if os.fork(): sys.exit()
+os.closerange(0, 3)
+os.setsid()
+while not os.path.exists("/run/flushed"): os.fdatasync(fd)
+os.remove("/run/flushed")'
+}
+flushes_end() { on "$1" touch /run/flushed; wait_for "the last flush" 10 on "$1" test ! -e /run/flushed; }
 
 # ext4 fails every write to an immutable file, even through an open descriptor.
 break_disk() { on "$1" sh -c 'chattr +i /var/lib/netssi-volumes/*/data'; }

@@ -88,7 +88,9 @@ assert grep -x 'netssi_volume_copies_current{volume="db"} 2' "$TMP/metrics"
 refuses 'cannot shrink' n1 netctl volume grow db --size 16M
 refuses 'room for only' n1 netctl volume grow db --size 1T
 on n2 chattr +a "$(image db)" # the check for space passes, but the allocation fails
+flushes_begin n2
 refuses 'keeps its size, because n2' n1 netctl volume grow db --size 160M
+flushes_end n2
 on n2 chattr -a "$(image db)"
 assert volume_is db '"\(.state) \(.bytes)"' "healthy $((32 << 20))"
 on n3 netctl volume grow db --size 160M

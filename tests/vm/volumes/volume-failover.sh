@@ -38,8 +38,10 @@ client_undisturbed db
 assert_eq "$(on "$owner" ip xfrm state list nokeys | grep spi)" "$before"
 
 step "the mirror's disk fails, and recovers"
+flushes_begin "$owner"
 break_disk "$mirror"
 wait_volume db '.copies[1].state' failed
+flushes_end "$owner"
 assert reports 'volume db is degraded'
 assert volume_is db .current 1
 refuses 'volume db has a copy that is not current' "$ASK" netctl exec "$owner" --rolling --reboot --wait 3 --ignore-warnings -- true

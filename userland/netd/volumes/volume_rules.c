@@ -176,6 +176,8 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 		return VOLUME_WAIT;
 	if (!own->bytes)
 		return once_detached(f, VOLUME_CREATE);
+	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up)
+		return VOLUME_WAIT; /* only the owner can disconnect without having its writes held */
 	if (f->drbd.disk <= DRBD_DISKLESS)
 		return once_detached(f, VOLUME_ATTACH);
 	return own == &v->owner ? owner_step(v, f) : mirror_step(v, f);

@@ -4,6 +4,7 @@
  * depends on time:
  *
  * 1. DRBD holds the writes of an owner that has lost a current mirror. They resume only in VOLUME_ALONE.
+ *    An owner that can still reach the mirror marks it as outdated instead, which rules out a takeover (rule 3).
  * 2. A node proposes VOLUME_ALONE only after it has disconnected and flushed. The two nodes' proposals exclude
  *    each other, so the loser's writes stay held until its application has been killed.
  * 3. A node proposes that only if DRBD reports its copy as up to date, and a mirror only in VOLUME_MIRRORED. A copy

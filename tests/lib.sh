@@ -145,12 +145,13 @@ has() { [ "$(grep -c "$@")" != 0 ]; }
 
 wait_for()
 {
-	local what=$1 seconds=$(($2 * ${SLACK:-5})) deadline
+	local what=$1 seconds=$(($2 * ${SLACK:-5})) pause=0.05 deadline
+	[[ ${CLUSTER-} != */vm/cluster ]] || pause=0.4 # polling takes CPU time from what the guest is to finish
 	deadline=$((${EPOCHREALTIME//[!0-9]/} + seconds * 1000000))
 	shift 2
 	until "$@"; do
 		[ "${EPOCHREALTIME//[!0-9]/}" -lt $deadline ] || fail "timed out after $seconds s waiting for: $what"
-		sleep 0.05
+		sleep $pause
 	done
 }
 

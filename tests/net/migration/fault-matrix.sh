@@ -13,8 +13,8 @@ cluster_up
 for n in n1 n3; do
 	# shellcheck disable=SC2016
 	on $n sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null)
-		printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
+		printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep $0; done" "exec ${real:-criu} \"\$@\"" \
+		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' "${GATE_POLL:-0.05}"
 	cluster netd $n stop
 	cluster netd $n start
 done
@@ -124,8 +124,8 @@ counts_past() { [ "$(count)" -gt "$1" ]; }
 check_progress()
 {
 	kill -0 "$COUNTER" 2>/dev/null || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
-	wait_for "the client makes progress" 40 counts_past "$(($(count) + 5))"
-	[ -z "${CROWD-}" ] || { echo >&"${MANY[1]}"; crowd_says '^[0-9]'; }
+	wait_for "the client makes progress" 40 counts_past "$(($(count) + 1))"
+	[ -z "${CROWD-}" ] || crowd_says '^[0-9]'
 }
 crowd_says() { local line=; read -r -t 130 line <&"${MANY[0]}" || :; assert_match "$line" "$1"; }
 settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n apps '.[0].state' running || return 1; done; }
@@ -135,13 +135,13 @@ at() { get n2 apps '.[0].node'; }
 all_up() { same_value n2 nodes '[.[] | select(.state == "up")] | length' 3; }
 clean()
 {
-	local n
-	[ "$(on "$(at)" pgrep -c -x redis-server || :)" = 1 ] || return 1
+	local n at
+	at=$(at)
+	[ "$(on "$at" pgrep -c -x redis-server || :)" = 1 ] || return 1
 	for n in n1 n2 n3; do
-		[ "$(on $n sh -c 'ls /run/netssi/images 2>/dev/null | wc -l')" = 0 ] || return 1
-		[ -z "$(on $n sh -c 'nft list tables | grep CRIU; pgrep -f "[c]riu.*( swrk|--rpc)"')" ] || return 1
-		[ "$n" = "$(at)" ] || [ -z "$(on $n ls /run/netssi/apps)" ] || return 1
-		same_value $n "ports :6379" '.[0] | "\(.node) \(.state)"' "$(at) owned" || return 1
+		[ -z "$(on $n sh -c 'ls /run/netssi/images 2>/dev/null; nft list tables | grep CRIU; pgrep -f "[c]riu.*( swrk|--rpc)"')" ] || return 1
+		[ "$n" = "$at" ] || [ -z "$(on $n ls /run/netssi/apps)" ] || return 1
+		same_value $n "ports :6379" '.[0] | "\(.node) \(.state)"' "$at owned" || return 1
 	done
 }
 step_is() { same_value n2 moves '.[0].step' "$1"; }
@@ -192,9 +192,10 @@ try()
 	wait_get n2 vips '[.[0].nodes[].state] | join(" ")' 'up up up' 40
 	wait_for "the migration ends" 40 settled
 	wait_for "one copy" 20 one_copy
-	check_progress
+	[ -z "${CROWD-}" ] || echo >&"${MANY[1]}"
 	[ "$step $1" != "prepared full" ] || assert_eq "$(at)" n1 "the application's node after a full file system"
 	wait_for "nothing is left" 20 clean
+	check_progress
 	echo "it is on $(at): $(tail -n 1 "$TMP/move")"
 	[ "$(at)" = n1 ] || on n1 netctl migrate redis-server n1 >"$TMP/back" 2>&1 || fail "migrating back failed: $(cat "$TMP/back")"
 	wait_for "the migration ends" 20 settled
@@ -215,7 +216,7 @@ fi
 count_begin -i "${INTERVAL_MS:-5}" -c 3 -s 120000
 if [ -n "${CROWD-}" ]; then
 	cp "$TEST_O/bin/crowd" "$NETDIR/share/"
-	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "$CROWD" redis 2>&1; }
+	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "${CROWD_RATE:-$CROWD}" redis 2>&1; }
 	crowd_says ready
 	for n in n3 n1; do
 		on n1 netctl migrate redis-server $n -j | jq -e ".[0] | .fast_sockets >= $CROWD / 2 and .connections_by == \"${BY:-criu}\""

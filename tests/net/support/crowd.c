@@ -95,10 +95,10 @@ static void receive(struct connection *c)
 }
 
 /* Returns true if stdin is readable. */
-static bool receive_replies(void)
+static bool receive_replies(int wait_ms)
 {
 	struct epoll_event events[EVENTS];
-	int n = epoll_wait(epoll, events, EVENTS, 1);
+	int n = epoll_wait(epoll, events, EVENTS, wait_ms);
 	bool asked = false;
 
 	for (int i = 0; i < n; i++)
@@ -122,7 +122,7 @@ static double check_all(void)
 			owing += c->owes;
 		}
 		while (owing && now_ms() < end)
-			receive_replies();
+			receive_replies(100);
 		if (owing)
 			errx(1, "%d connections do not reply", owing);
 		longest = pass ? longest : longest_ms;
@@ -165,7 +165,7 @@ static void run(double interval_ms)
 			request(&all[next]);
 			next = (next + 1) % count;
 		}
-		if (!receive_replies())
+		if (!receive_replies(interval_ms > 1 ? (int)(due - now) + 1 : 1))
 			continue;
 		if (read(0, line, sizeof(line)) <= 0)
 			return;

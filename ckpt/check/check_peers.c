@@ -226,6 +226,10 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 		follow(c->follow, own);
 		return;
 	}
+	if (own->state == TCP_SYN_RECV && !c->split_conns && can_relay(own) && other &&
+	    other->state == TCP_ESTABLISHED && is_own(c, other->inode))
+		refuse(c, other, other->inode, "the application has not finished a TCP handshake with itself",
+		       "try again after the program has accepted the connection");
 	if (own->state == TCP_SYN_RECV)
 		return;
 	/*

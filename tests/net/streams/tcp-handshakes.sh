@@ -28,3 +28,21 @@ while len(clients) < 1000 and migration.poll() is None: connect()
 assert migration.wait() == 0
 for s in clients: s.send(b"x")
 for s in clients: assert s.recv(1) == b"x"'
+
+step "an application's handshake with itself survives a migration, and blocks a checkpoint"
+tmpdir
+on n1 ssi-run --detach --name self python3 -Suc '
+import signal, socket
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+listener = socket.create_server(("127.0.0.1", 7002))
+listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 600)
+client = socket.create_connection(listener.getsockname())
+print("ready")
+while signal.sigwait([signal.SIGUSR1]): client.send(b"kept"), print(listener.accept()[0].recv(9))'
+logged() { on n1 netctl logs self | has "^$1"; }
+wait_for "the handshake" 10 logged ready
+assert_fails 1 on n1 netctl checkpoint self /var/tmp/self --leave-running 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'handshake'
+on n1 netctl migrate self n2
+on n1 netctl signal self USR1
+wait_for "the data" 10 logged "b'kept'"

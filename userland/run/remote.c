@@ -79,6 +79,7 @@ static int read_request(bool may_enter)
 	if (err < 0)
 		return err;
 	snprintf(run.origin, sizeof(run.origin), "%s", origin);
+	run.submission = (uint32_t)field_int(request, "submission");
 	snprintf(prefix, sizeof(prefix), "ssi-run: %.63s", node);
 	log_init(prefix, LOG_INFO);
 	return 0;

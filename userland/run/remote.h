@@ -7,12 +7,14 @@
  * A foreground start then looks like a completed migration: the user's supervisor is in the state moved, and
  * the same stream carries stdio, signals and the exit status.
  *
- *   -> one JSON line: {"origin","node","options":[…],"no_input","notify","record":BYTES}
+ *   -> one JSON line: {"submission","origin","node","options":[…],"no_input","notify","record":BYTES}
  *   -> the start record
  *   <- any number of text lines, which are the messages of ssi-run
  *   <- REMOTE_FAILED and one byte, the exit status; or
  *   <- REMOTE_REQUEUE, if a job has not started and must return to the queue; or
  *   <- REMOTE_STARTED, followed without --detach by the supervisor's hello and the stdio frames
+ *
+ * If the stream breaks before the result, the user's ssi-run finds the supervisor by the "submission" in its hello.
  */
 #ifndef SSI_RUN_REMOTE_H
 #define SSI_RUN_REMOTE_H

@@ -27,6 +27,7 @@
 #define BUSY_MS	     60000 /* how long a request is repeated while netd has too many clients */
 #define PAUSE_MIN_MS 100
 #define PAUSE_MAX_MS 6400
+#define SEARCH_MS    15000 /* time for netd to return on either node after the stream has broken */
 
 enum submit_state {
 	SUBMIT_IDLE,
@@ -35,6 +36,7 @@ enum submit_state {
 	SUBMIT_MESSAGES, /* the other node's messages arrive, and then the result */
 	SUBMIT_STATUS,	 /* the next byte is the exit status */
 	SUBMIT_HELLO,	 /* the program runs, and its supervisor's hello arrives */
+	SUBMIT_SEARCHES, /* the stream has broken, so netd is asked for that hello */
 };
 
 static void on_stream(struct watch *w, short revents);
@@ -43,6 +45,7 @@ static void on_timer(struct timer *t);
 static struct {
 	enum submit_state state;
 	json_int_t ticket; /* admissions up to this one are used up or withdrawn */
+	int64_t search_until_ms;
 	char origin[64], node[64];
 	struct watch stream;
 	struct timer timer;
@@ -141,8 +144,10 @@ static void stop_watching(void)
 
 static void close_stream(void)
 {
+	_close_ int stream = submit.stream.fd;
+
 	stop_watching();
-	close(take_fd(submit.stream.fd));
+	submit.stream.fd = -1;
 }
 
 /* The program may have run, so not even a job is started again. */
@@ -170,10 +175,10 @@ static int build_request(void)
 {
 	size_t record_len, line_len;
 	const char *record = start_record_text(&record_len), *notify = getenv("NOTIFY_SOCKET");
-	json_t *head = json_pack("{ss ss so sb sb sb sI}", "origin", submit.origin, "node", submit.node,
-				 "options", options_json(), "no_input", relay_no_input(), "one_output",
-				 relay_one_output(), "notify", notify && *notify, "record",
-				 (json_int_t)record_len);
+	json_t *head = json_pack("{sI ss ss so sb sb sb sI}", "submission", (json_int_t)run.submission,
+				 "origin", submit.origin, "node", submit.node, "options", options_json(),
+				 "no_input", relay_no_input(), "one_output", relay_one_output(), "notify",
+				 notify && *notify, "record", (json_int_t)record_len);
 	_free_ char *line = jsonline_text(head, &line_len);
 
 	json_decref(head);
@@ -216,16 +221,14 @@ static void detached_started(void)
 }
 
 /* Takes over the settings that the other node has resolved, which a migration to this node needs. */
-static void foreground_started(void)
+static void foreground_started(json_t *hello)
 {
-	json_t *line = json_loadb(submit.buf, submit.len, 0, NULL), *hello = json_object_get(line, "hello");
 	char **cmd = run.opts.cmd;
 	int err = opts_from_json(&run.opts, hello);
 
 	run.opts.cmd = cmd;
 	run.opts.data_node[0] = '\0';
 	snprintf(run.home, sizeof(run.home), "%s", field_text(hello, "home"));
-	json_decref(line);
 	if (err < 0 || notify_open(false) < 0) {
 		stream_lost();
 		return;
@@ -243,7 +246,9 @@ static void foreground_started(void)
 static void take_line(void)
 {
 	if (submit.state == SUBMIT_HELLO) {
-		foreground_started();
+		json_auto_t *line = json_loadb(submit.buf, submit.len, 0, NULL);
+
+		foreground_started(json_object_get(line, "hello"));
 		return;
 	}
 	if (run.opts.detach && run.opts.job)
@@ -287,6 +292,35 @@ static void send_request(int fd)
 	submit.stream.events = POLLIN;
 }
 
+/* The stream passes through both netds, but the start continues if one of them restarts. */
+static void begin_search(void)
+{
+	close_stream();
+	submit.state = SUBMIT_SEARCHES;
+	submit.search_until_ms = monotonic_ms() + SEARCH_MS;
+	loop_timer(&submit.timer, RETRY_MS);
+}
+
+static void search(void)
+{
+	json_auto_t *args = json_pack(
+		"{so ss}", "app", json_sprintf(run.opts.share ? "%s@%s" : "%s", run.opts.name, submit.node),
+		"node", submit.node);
+	json_auto_t *answer = call_once("app-hello", args, NULL);
+	json_t *hello = first_result(answer);
+
+	if (field_int(hello, "submission") != run.submission) {
+		if (monotonic_ms() >= submit.search_until_ms)
+			stream_lost();
+	} else if (field_equals(hello, "state", "starting")) {
+		submit.search_until_ms = monotonic_ms() + SEARCH_MS;
+	} else if (run.opts.detach) {
+		detached_started();
+	} else {
+		foreground_started(hello);
+	}
+}
+
 /* Reads single bytes, because what follows the reply belongs to the stdio relay. */
 static void on_stream(struct watch *w, short revents)
 {
@@ -300,7 +334,7 @@ static void on_stream(struct watch *w, short revents)
 	while (w->fd >= 0 && (n = recv(w->fd, &c, 1, MSG_DONTWAIT)) == 1)
 		take_byte(c);
 	if (w->fd >= 0 && (n == 0 || errno != EAGAIN))
-		stream_lost();
+		begin_search();
 }
 
 /* ---- Job queue ---- */
@@ -325,10 +359,11 @@ static void on_timer(struct timer *t)
 	json_t *answer;
 
 	if (submit.state != SUBMIT_QUEUED) {
+		loop_timer(t, RETRY_MS);
 		if (node_has_failed())
 			stream_lost();
-		else
-			loop_timer(t, RETRY_MS);
+		else if (submit.state == SUBMIT_SEARCHES)
+			search();
 		return;
 	}
 	answer = enqueue(true);
@@ -425,6 +460,7 @@ int submit_begin(void)
 	json_t *answer;
 	bool taken;
 
+	run.submission = arc4random() | 1;
 	if (!run.opts.job)
 		return launch() < 0 ? RUN_EXIT : 0;
 	answer = enqueue(false);

@@ -260,13 +260,20 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 		ctl_app_op(arg, r, args, "signal");
 }
 
-/* Describes an application whose foreground supervisor was on this node, for a new one (run/attach.h). */
+/*
+ * Describes an application whose foreground supervisor was on this node, for a new one (run/attach.h). With "node",
+ * describes the supervisor on that node, whose program may have exited (run/remote.h).
+ */
 static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 {
+	const uint32_t node = member_find(((struct netd *)arg)->member, field_text(args, "node"));
 	struct app_value v;
 
-	if (apps_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
-	    !v.rules.job && v.state != APP_STARTING)
+	if (node)
+		ask_node(arg, r, node, "app-op",
+			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), ASK_MS);
+	else if (apps_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
+		 !v.rules.job && v.state != APP_STARTING)
 		ctl_app_op(arg, r, args, "hello");
 	else
 		ctl_ok(r, NULL);

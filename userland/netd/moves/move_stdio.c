@@ -274,13 +274,16 @@ static void ask_origin(struct netd *n, struct supervisor *k)
 
 /*
  * True if the original supervisor may be on this node. One that has exited or is still requesting the name
- * does not count. Right after netd starts, its hello may not have arrived yet.
+ * does not count, unlike one that awaits the result of a start on another node. Right after netd starts, its
+ * hello may not have arrived yet.
  */
 static bool supervisor_may_exist(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 
-	return k ? supervisor_state(k) != SUPERVISOR_STARTING && supervisor_state(k) != SUPERVISOR_EXITED
+	if (supervisor_state(k) == SUPERVISOR_STARTING)
+		return field_int(supervisor_hello(k), "submission");
+	return k ? supervisor_state(k) != SUPERVISOR_EXITED
 		 : supervisors_connect(apps_supervisors(n->apps), app) == 0;
 }
 

@@ -63,8 +63,9 @@ struct run {
 	bool user_away; /* --keeper: the user is on another node or is gone */
 	bool drained;	/* RUN_MOVED: this node is drained and may be shut down */
 	bool refused; /* the application is being terminated because a port was refused or its start failed */
-	int exit_status; /* wait status */
-	int report;	 /* pipe to the waiting parent process, or -1 */
+	int exit_status;     /* wait status */
+	int report;	     /* pipe to the waiting parent process, or -1 */
+	uint32_t submission; /* identifies a start with --node or --job on both nodes, or 0 */
 };
 
 extern struct run run;

@@ -364,7 +364,8 @@ void relay_stream_user(int fd)
 void relay_stream_app(int fd)
 {
 	io.app_away = true;
-	relay_stream_open(fd);
+	if (fd >= 0) /* otherwise netd provides the stream, as after a loss */
+		relay_stream_open(fd);
 }
 
 void relay_attach(void)

@@ -20,7 +20,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "ckpt/criu/criu_locks.h"
 #include "ckpt/images/crc32c.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/compress.h"
@@ -234,7 +233,7 @@ static bool is_image(const char *name)
 {
 	const char *dot = strrchr(name, '.');
 
-	return dot && strcmp(dot, ".img") == 0 && strcmp(name, CRIU_LOCKS_NAME) != 0;
+	return dot && strcmp(dot, ".img") == 0 && strcmp(name, "filelocks.img") != 0;
 }
 
 static int by_name(const void *a, const void *b)

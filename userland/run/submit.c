@@ -292,9 +292,16 @@ static void send_request(int fd)
 	submit.stream.events = POLLIN;
 }
 
-/* The stream passes through both netds, but the start continues if one of them restarts. */
+/*
+ * The stream passes through both netds, but the start continues if one of them restarts. The hello does not show
+ * whether a detached start has succeeded, so that result stays unknown.
+ */
 static void begin_search(void)
 {
+	if (run.opts.detach) {
+		stream_lost();
+		return;
+	}
 	close_stream();
 	submit.state = SUBMIT_SEARCHES;
 	submit.search_until_ms = monotonic_ms() + SEARCH_MS;
@@ -314,8 +321,6 @@ static void search(void)
 			stream_lost();
 	} else if (field_equals(hello, "state", "starting")) {
 		submit.search_until_ms = monotonic_ms() + SEARCH_MS;
-	} else if (run.opts.detach) {
-		detached_started();
 	} else {
 		foreground_started(hello);
 	}

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a start on another node keeps its input, output and exit status if either netd restarts meanwhile.
+# Verifies that a foreground start on another node keeps its input, output and exit status if either netd restarts
+# meanwhile. A detached start reports that its result is unknown.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
@@ -42,5 +43,5 @@ on n1 touch /run/end
 assert_fails 8 wait $submitter
 
 interrupt n1 --detach --name kept sleep 1000
-wait $submitter
-assert_eq "$(get n1 apps '.[] | select(.app == "kept").node')" n2
+assert_fails 125 wait $submitter
+wait_get n1 apps '.[] | select(.app == "kept").node' n2

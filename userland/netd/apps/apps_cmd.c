@@ -27,6 +27,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
+#define HELLO_MS	 2000 /* the caller repeats its request */
 #define LOG_LINES	 1000
 #define OUTDATED_MS	 10000 /* a node may have to checksum gigabytes */
 #define OUTDATED_SOON_MS 500
@@ -271,7 +272,7 @@ static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 
 	if (node)
 		ask_node(arg, r, node, "app-op",
-			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), ASK_MS);
+			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), HELLO_MS);
 	else if (apps_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
 		 !v.rules.job && v.state != APP_STARTING)
 		ctl_app_op(arg, r, args, "hello");

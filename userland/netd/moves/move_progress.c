@@ -73,7 +73,7 @@ json_t *move_progress_show(struct move_source *s)
 	return json_pack("{sI sI sI so? so? so?}", "sent_bytes", (json_int_t)pace_bytes(s->bulk.pace),
 			 "left_bytes", (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate,
 			 "change_rate",
-			 change_rate || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,
+			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,
 			 "left_ms",
 			 p->rate > change_rate
 				 ? json_integer((json_int_t)(bytes_left(p) * 1000 / (p->rate - change_rate)))

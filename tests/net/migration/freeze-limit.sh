@@ -143,7 +143,7 @@ while read -r how what; do
 	signal n3 STOP "$how" "$what"
 	cluster heal n3
 	wait_for "the switchover" 20 step_is flipped
-	undone 'until the restored application resumes on n3'
+	undone 'until the restored application resumes on n3.*datagrams and connection attempts'
 	signal n3 CONT "$how" "$what" || :
 done <<-END
 	-f $CRIU

@@ -217,6 +217,10 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
 			    answer_why(status, error));
+	/* The source discards its hold queue at the switchover. */
+	if (!over && s->copy == COPY_RETURNED && move_ports_unheld(s->netd, s->app))
+		loss_report(s->app, "clients must repeat those requests",
+			    "datagrams and connection attempts that arrived during the freeze may be lost");
 	if (over && move_source_has_name(s))
 		apps_release(s->netd, s->app);
 	move_images_queued_from(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);

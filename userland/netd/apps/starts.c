@@ -27,6 +27,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/ctl/answer.h"
 
 #define PREPARE_MS 70000  /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
 #define MOUNT_MS   600000 /* a volume's journal may have to be replayed */
@@ -144,11 +145,10 @@ static void start_fail(struct start *s, int code, const char *remedy, const char
 static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
-	const char *why = field_string(error, "error");
 
 	if (status < 0 || error) {
 		apps_release(s->netd, s->name);
-		start_fail(s, CTL_FAILED, NULL, why ? why : SUPERVISOR_GONE);
+		start_fail(s, CTL_FAILED, NULL, answer_why(status, error));
 		return;
 	}
 	s->value.modes = app_modes(ok);

@@ -11,5 +11,5 @@ for node in n1 n2 n3; do
 done
 on client sh -c 'cd /usr/local/bin; cat >count-client; chmod 755 count-client' <"$TEST_O/bin/count-client"
 # Every frame reaches all guests, so higher rates would saturate the emulated CPUs.
-export INTERVAL_MS=700 CROWD_RATE=3 GATE_POLL=0.4
+export INTERVAL_MS=700 SILENCE_MS=120000 CROWD_RATE=3 GATE_POLL=0.4
 BY=ssi_core CROWD=32 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/fault-matrix.sh"

@@ -213,7 +213,7 @@ if [ -n "${MEGABYTES-}" ]; then
 		on n1 netctl migrate redis-server $n -j | jq -e ".[0].memory_stream_bytes > $((MEGABYTES << 19))"
 	done
 fi
-count_begin -i "${INTERVAL_MS:-5}" -c 3 -s 120000
+count_begin -i "${INTERVAL_MS:-5}" -c 3 -s "${SILENCE_MS:-30000}"
 if [ -n "${CROWD-}" ]; then
 	cp "$TEST_O/bin/crowd" "$NETDIR/share/"
 	coproc MANY { on client /share/crowd $VIP 6379 "$CROWD" "${CROWD_RATE:-$CROWD}" redis 2>&1; }

@@ -8,6 +8,7 @@ cluster_up 2
 cluster_form 2
 long_lease
 on n1 netctl set pause_ms 600000 >/dev/null # an emulated guest needs minutes to write a checkpoint to /share
+[ -z "${BALLAST_MB-}" ] || on n1 netctl set memory criu >/dev/null
 tmpdir
 on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/events.py"
 

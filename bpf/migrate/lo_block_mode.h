@@ -9,7 +9,7 @@
 enum lo_block_mode {
 	LO_BLOCK_OFF,
 	LO_BLOCK_IN,   /* block incoming packets, and outgoing SYNs */
-	LO_BLOCK_BOTH, /* block incoming and outgoing packets */
+	LO_BLOCK_BOTH, /* block incoming packets, and outgoing ones except SYN-ACKs */
 };
 
 #endif

@@ -14,7 +14,7 @@
  *   <- REMOTE_REQUEUE, if a job has not started and must return to the queue; or
  *   <- REMOTE_STARTED, followed without --detach by the supervisor's hello and the stdio frames
  *
- * If the stream breaks before the result, the user's ssi-run finds the supervisor by the "submission" in its hello.
+ * If the stream breaks before the result, a foreground ssi-run finds the supervisor by the "submission" in its hello.
  */
 #ifndef SSI_RUN_REMOTE_H
 #define SSI_RUN_REMOTE_H

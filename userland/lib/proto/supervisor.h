@@ -22,6 +22,7 @@
  *   uid, gid   credentials of the application
  *   cmd, cwd   command line (an array) and working directory
  *   origin     node on which ssi-run started the application
+ *   submission  identifies a start from another node; see run/remote.h
  *   home       home node
  *   hostname   only with --hostname: the application's host name
  *   settings   only if there are any: the options of run/app/settings.h

@@ -15,6 +15,7 @@
 #include <linux/magic.h>
 #include <string.h>
 #include <sys/fanotify.h>
+#include <sys/param.h>
 
 #include "ckpt/datastream/sender.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -25,7 +26,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 
-#define SAME_TIME_NS 1000000000LL /* file timestamps are coarse */
+#define SAME_TIME_S  1	 /* file timestamps are coarse */
+#define SLOW_WRITE_S 120 /* the ctime marks the start of a write, and only tracking reports its end */
 #define NAME_EVENTS  (FAN_CREATE | FAN_DELETE | FAN_MOVE)
 #define WRITE_EVENTS (FAN_MODIFY | FAN_CLOSE_WRITE) /* a mapping causes only the latter */
 #define FILE_EVENTS  (WRITE_EVENTS | FAN_ATTRIB)
@@ -49,7 +51,7 @@ static int64_t ctime_ns(const struct stat *st)
 void changes_note(const struct dir *d, struct node *n, const struct stat *st)
 {
 	n->ctime_ns = ctime_ns(st);
-	n->recent = n->ctime_ns + SAME_TIME_NS > d->sender->began_ns;
+	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, SLOW_WRITE_S);
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
@@ -60,7 +62,9 @@ static bool keeps_ctime(const struct dir *d)
 
 bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st)
 {
-	return n->recent || n->ctime_ns != ctime_ns(st) ||
+	const bool recent = n->age_s < (d->untracked && n->type == S_IFREG ? SLOW_WRITE_S : SAME_TIME_S);
+
+	return recent || n->ctime_ns != ctime_ns(st) ||
 	       (n->type == S_IFREG && (n->size != (uint64_t)st->st_size || (n->size && !keeps_ctime(d))));
 }
 

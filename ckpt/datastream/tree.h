@@ -64,7 +64,7 @@ struct node {
 	uint32_t queued[QUEUES]; /* the tree's `epoch` when it was queued, or 0 */
 	mode_t type;
 	bool modified; /* fanotify has reported a write since the whole file was last read */
-	bool recent;   /* a later change could have left `ctime_ns` the same */
+	uint8_t age_s; /* of `ctime_ns` when the pass that read it began */
 	int64_t ctime_ns;
 	uint64_t size;	   /* of the target's copy */
 	uint64_t expected; /* the bytes that the pending changes will probably take */

@@ -35,6 +35,19 @@ result '.data_examined > 0'
 migrate_changing /mnt/ramfs mappings
 result '.data_examined > 0'
 
+step "... and compares a recent file whose ctime is unchanged, because a slow write may have ended meanwhile"
+D=/mnt/ext4/slow
+on n1 sh -c "mkdir $D; head -c 4M /dev/urandom >$D/file"
+on n1 ssi-run --detach --name slow --data $D python3 -uc 'import ctypes, os, signal
+io_setup = 206 if os.uname().machine == "x86_64" else 0
+assert ctypes.CDLL(None).syscall(io_setup, 1, ctypes.byref(ctypes.c_ulong())) == 0
+print("ready"); signal.pause()'
+app=slow wait_for "the program" 60 printed ready
+sleep 1.1 # a younger timestamp is never trusted
+on n1 netctl migrate slow n2 -j >"$TMP/result"
+result ".data_compared_bytes == $((4 << 20))"
+stop slow
+
 step "reports that overflow their queue lead to a comparison"
 for kind in many-writes many-names; do
 	begin_changing /mnt/tmpfs $kind
@@ -84,6 +97,9 @@ step "a return sends only the differences, and leaves the old copy intact until 
 D=/mnt/ext4/returns
 on n1 sh -c "mkdir $D; cd $D; head -c 12M /dev/urandom | tee shrinks >large; echo small >small; echo gone >gone"
 start n1 returns
+for node in n1 n2; do # the data must not pass through the images in RAM
+	on $node mount -o remount,size=8M /run/netssi/images
+done
 on n1 netctl migrate returns n2
 wait_copies "n1 old 1, n2 current 2"
 on n2 sh -c "cd $D; head -c 100K /dev/urandom | dd of=large bs=1K seek=5000 conv=notrunc status=none

@@ -12,6 +12,7 @@ cp "$TEST_O/bin/count-client" "$TEST_O/bin/moved-memory" "$share/"
 at_exit "rm -f '$share/count-client' '$share/moved-memory'"
 cluster_up
 cluster_vip
+long_lease
 on n1 netctl set memory criu
 tmpdir
 
@@ -102,7 +103,7 @@ says() { on "$1" cat /run/netssi/log/places.log | has "^$2"; }
 wait_for "moved-memory is ready" 20 says n1 ready
 on n3 netctl migrate places n2 -j >"$TMP/json"
 cat "$TMP/json"
-jq -e '.[0] | .rounds >= 1 and .rounds_end != "untracked"' "$TMP/json" >/dev/null
+jq -e '.[0] | .rounds >= 1 and .bytes < 400000000 and .rounds_end != "untracked"' "$TMP/json" >/dev/null
 on n2 netctl signal places USR1
 wait_for "moved-memory has verified its memory" 20 says n2 '[rw][a-z]*, '
 says n2 'right, [1-9]' || fail "$(on n2 cat /run/netssi/log/places.log)"

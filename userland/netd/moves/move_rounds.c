@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "move_converge.h"
 #include "move_source.h"
@@ -18,13 +19,15 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
-#define NS_PER_MS 1000000
+#define NS_PER_MS    1000000
+#define IMAGES_SLACK (64ULL << 20)
 
 struct move_rounds {
 	struct move_source *source;
 	uint64_t memory;
 	bool archives;
 	uint64_t sent[ROUNDS_THROTTLED_MAX];
+	uint64_t images_sent;		 /* in all iterations */
 	uint64_t memory_sent, data_sent; /* the shares of the two streams in the last iteration */
 	uint64_t memory_left;		 /* what the freeze would send of the memory after it */
 	uint64_t began, ms;		 /* of the last iteration: uv_hrtime(), and its duration */
@@ -150,6 +153,7 @@ static void rounds_answered(struct move_rounds *r)
 	progress->dirty_known = r->n > 0;
 	if (r->n)
 		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
+	r->images_sent += r->sent[r->n] - r->memory_sent - r->data_sent;
 	r->n++;
 	publish_progress(r);
 }
@@ -273,6 +277,9 @@ static bool throttle(struct move_rounds *r)
 	/* The archives are written in the application's cgroup. */
 	if (r->unthrottled || r->archives ||
 	    !field_true(supervisor_hello(move_source_supervisor(s)), "throttle"))
+		return false;
+	/* The target keeps every pre-dump in RAM. */
+	if (r->images_sent > r->memory + MAX(r->memory / 2, IMAGES_SLACK))
 		return false;
 	r->asked = move_converge_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
 	if (!r->asked)

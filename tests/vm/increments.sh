@@ -12,6 +12,7 @@ cp "$TEST_O/bin/moved-memory" "$share/"
 at_exit "rm -f '$share/moved-memory'"
 cluster_up 2
 cluster_vip 2
+long_lease
 tmpdir
 
 D=/var/tmp/kept

@@ -44,6 +44,7 @@ esac
 step "start an echo server and a client that can send urgent data"
 cluster_up
 cluster_vip
+long_lease
 cat >"$share/echo" <<'END_ECHO'
 import select, socket
 s = socket.socket()

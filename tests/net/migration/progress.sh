@@ -61,7 +61,8 @@ if on n1 grep -qw cpu /sys/fs/cgroup/cgroup.controllers; then
 	start_writer throttled --cpu-max 80%
 	own=$(cpu_max)
 	for end in 'netctl cancel busy' 'pkill -KILL -x netd'; do
-		on n2 netctl migrate busy n2 --bandwidth 2M >"$TMP/out" 2>&1 &
+		wait_get n1 moves length 0 60
+		on n2 netctl migrate busy n2 --bandwidth 1M >"$TMP/out" 2>&1 &
 		move=$!
 		wait_get n2 moves '.[0].throttle_percent > 0' true 120
 		wait_for "the message" 30 grep 'throttling the application to' "$TMP/out"

@@ -50,7 +50,8 @@ stop small
 
 step "a link out of the directory and file attributes are reported; ACLs and preallocation are preserved"
 on n1 sh -ec 'mkdir -p /srv/rich /srv/space; cd /srv/rich; ln -s ../space space; ln -s /etc/passwd system
-	fallocate -l 2M reserved; touch beyond flagged; fallocate -n -l 1M beyond'
+	fallocate -l 2M reserved; touch beyond flagged; fallocate -n -l 1M beyond
+	fallocate -l 1M sparse; truncate -s 4M sparse'
 on n1 python3 -c '
 import fcntl, os, struct
 os.chdir("/srv/rich")
@@ -75,6 +76,7 @@ says 0 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 -
 on n3 umount /srv
 says 0 'note: /srv/rich/space: this symbolic link leads out' n1 netctl migrate rich n2
 assert_match "$(cat "$TMP/said")" "note: /srv/rich/flagged: the file attributes 'A'"
+assert_match "$(cat "$TMP/said")" "note: /srv/rich/sparse: the preallocated ranges"
 assert_fails 1 grep system "$TMP/said"
 assert_eq "$(attributes n2)" "$was"
 

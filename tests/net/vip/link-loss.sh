@@ -44,6 +44,11 @@ if full; then
 	cluster segment sh -c 'for port in fn1 fn2 fn3; do ip link set $port up; done'
 	reported n3 0
 	assert_eq "$(node_of redis-server) $(node_of pair)" "n1 n1" "the nodes of the applications"
+
+	step "short losses of the link do not add up"
+	cluster segment bash -c 'for _ in {1..4}; do ip link set fn1 down; sleep 1.2; ip link set fn1 up; sleep 1.5; done'
+	reported n3 0
+	assert_eq "$(node_of redis-server) $(node_of pair)" "n1 n1" "the nodes of the applications"
 fi
 
 step "n1 loses its carrier"

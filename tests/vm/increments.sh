@@ -95,7 +95,8 @@ change 8
 on n1 netctl migrate redis-server n2
 on n1 netctl migrate redis-server n1
 save
-saved '.version == 8 and .bytes > 64000000 and (has("since") | not)'
+# The memory has arrived in huge pages, and the kernel drops their zero-filled parts when it splits them.
+saved '.version == 8 and .bytes > 32000000 and (has("since") | not)'
 finish
 on n1 netctl restart $D
 is 8

@@ -62,6 +62,8 @@ on n3 netctl signal nap KILL
 wait_get n3 apps length 0
 on n3 systemctl stop netd
 on n3 netd --cleanup
+helpers_gone() { [ -z "$(on n3 find /sys/fs/cgroup -name 'ssi-keeper-*')" ]; }
+wait_for "systemd removes the scopes of the helpers" 10 helpers_gone
 kernel | tee -a /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "netd --cleanup left the state shown above"
 assert_eq "$(on n3 sh -c 'lsmod | grep -c "^ssi_core" || :')" 0 "modules"
 assert_eq "$(on n3 ip -o link show ssi-hold 2>/dev/null)" "" "hold device"

@@ -98,6 +98,7 @@ goes n1
 
 step "a node without a lease does not answer on the VIP, even to local programs"
 on n1 netctl set lease_ms 10000
+on n1 pkill -STOP -x ssi-fence # the guard would freeze the programs before the lease expires
 cluster stop n2
 on n1 pkill -STOP -x netd
 # ss reports a segment that was dropped on egress as not sent.
@@ -109,3 +110,4 @@ assert unanswered
 assert_eq "$(calls n1)" "$before" "calls that used the bypass"
 cluster cont n2
 on n1 pkill -CONT -x netd
+on n1 pkill -CONT -x ssi-fence

@@ -15,6 +15,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/kernel/running_fds.h"
 
 #define LIMIT_MS   2000
 #define USER_TICKS 2
@@ -111,7 +112,7 @@ static bool has_direct_descriptor(const struct busy_thread *t)
 	char path[64], text[128];
 	unsigned int flags;
 
-	dir_each(e, dir_open_proc(t->tid, "fdinfo")) {
+	running_each_fd(e, t->tid) {
 		snprintf(path, sizeof(path), "fdinfo/%d", e.number);
 		if (read_text(t, path, text, sizeof(text)) &&
 		    sscanf(text, "pos: %*d flags: %o", &flags) == 1 && flags & O_DIRECT)

@@ -154,7 +154,6 @@ struct fds_snapshot {
 };
 
 static struct fds_snapshot *snapshot;
-int (*fds_lister)(pid_t pid, open_sockets_fn *fn, void *arg);
 
 static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_fd *f)
 {

@@ -59,9 +59,8 @@ void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f),
  * If there already is a snapshot, fds_snapshot() returns NULL, which fds_snapshot_end() ignores.
  *
  * Running processes are examined only in snapshots, which never touch an fd for which open_socket_is_plain()
- * holds. That needs fds_lister, which a program that links libbpf sets to open_sockets_and_files().
+ * holds. That needs fds_lister; see lib/kernel/running_fds.h.
  */
-extern int (*fds_lister)(pid_t pid, open_sockets_fn *fn, void *arg);
 struct fds_snapshot *fds_snapshot(const pid_t *pids);
 void fds_snapshot_end(struct fds_snapshot **s);
 bool fds_in_snapshot(const pid_t *pids);

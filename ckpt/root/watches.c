@@ -116,6 +116,7 @@ static void search_below(const char *top, const char *prefix)
 json_t *root_watched(const pid_t *pids, char *const *data, bool *complete)
 {
 	bool possible = image_root.file;
+	_fds_snapshot_ *snapshot = NULL;
 
 	*complete = true;
 	for (char *const *dir = data; dir && *dir; dir++)
@@ -123,6 +124,7 @@ json_t *root_watched(const pid_t *pids, char *const *data, bool *complete)
 	if (!possible)
 		return NULL;
 	search = (typeof(search)){.data = data, .inodes = json_object()};
+	snapshot = fds_snapshot(pids);
 	fds_each(pids, collect, NULL);
 	if (*search.root)
 		search_below(search.root, IMAGE_ROOT);

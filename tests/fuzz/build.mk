@@ -39,7 +39,7 @@ $(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/
 	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
 	ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
-$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c \
+$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/running_fds.c \
 	userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c \
@@ -68,5 +68,5 @@ $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/run/app/start_record.c userland/lib/util/safe_path.c,-ljansson)
 $(call fuzzer,unit_text,userland/run/unit/syntax.c userland/run/app/settings.c userland/lib/util/units.c,-ljansson)
 $(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
-	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/image/root.c \
+	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/kernel/running_fds.c userland/lib/image/root.c \
 	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c,-ljansson)

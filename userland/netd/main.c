@@ -47,6 +47,7 @@
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/lib/loaders/open_sockets.h"
 
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"
 #define KEY_PATH    NETD_ETC_DIR "/key"
@@ -568,6 +569,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	log_init("netd", level);
+	fds_lister = open_sockets_and_files;
 	if (cleanup)
 		return print_finish(leftovers_run(), 1);
 	if (conf_read(&n->conf, conf) < 0)

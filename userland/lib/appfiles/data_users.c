@@ -12,6 +12,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
+#include "userland/lib/kernel/running_fds.h"
 
 #define LINK_SIZE 96 /* for a path below /proc/PID */
 
@@ -90,13 +91,11 @@ static bool may_write(const char *link, pid_t pid, int fd)
 
 static bool fd_uses(const struct search *s, pid_t pid)
 {
-	char link[LINK_SIZE], name[PATH_MAX];
+	char name[PATH_MAX];
 
-	proc_each_fd(e, pid) {
-		snprintf(link, sizeof(link), "/proc/%d/fd/%d", pid, e.number);
-		if (read_path(link, name) && may_write(link, pid, e.number) && is_inside(s, pid, name))
+	running_each_fd(f, pid)
+		if (read_path(f.path, name) && may_write(f.path, pid, f.number) && is_inside(s, pid, name))
 			return true;
-	}
 	return false;
 }
 
@@ -172,7 +171,7 @@ static void add_group(struct marks *m, pid_t pid, int fd)
 
 static void add_process(struct marks *m, pid_t pid)
 {
-	proc_each_fd(e, pid)
+	running_each_fd(e, pid)
 		add_group(m, pid, e.number);
 }
 

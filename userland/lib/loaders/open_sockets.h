@@ -7,13 +7,7 @@
 #ifndef SSI_OPEN_SOCKETS_H
 #define SSI_OPEN_SOCKETS_H
 
-#include <netinet/in.h>
-#include <stdbool.h>
-#include <sys/types.h>
-
-#include "bpf/migrate/open_socket.h"
-
-typedef void open_sockets_fn(void *arg, const struct open_socket *s);
+#include "userland/lib/kernel/running_fds.h"
 
 /*
  * Loads the BPF iterator. This takes a few milliseconds, so call it before freezing the application. Returns
@@ -31,19 +25,5 @@ int open_sockets_each(pid_t pid, open_sockets_fn *fn, void *arg);
 int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg);
 /* Examines only the `n` fds in the sorted list. No other thread may use the iterator meanwhile. */
 int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg);
-
-/*
- * Returns true for a TCP socket that does not listen and that the record describes completely. Leave such an
- * fd alone while its process runs: even reading /proc/PID/fd takes a reference, which delays a close(), so
- * that epoll can report the closed socket once more.
- */
-static inline bool open_socket_is_plain(const struct open_socket *s)
-{
-	enum { CLOSED = 7, LISTENS = 10 }; /* callers use conflicting headers for the TCP states */
-	unsigned int harmless = OPEN_SOCKET_FREEBIND | (s->state == CLOSED ? 0 : OPEN_SOCKET_UNREAD);
-
-	return (s->family == AF_INET || s->family == AF_INET6) && s->type == SOCK_STREAM &&
-	       s->protocol == IPPROTO_TCP && s->state != LISTENS && !(s->flags & ~harmless);
-}
 
 #endif

@@ -11,6 +11,7 @@
 #include "held.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/kernel/running_fds.h"
 
 static bool is_pipe(json_t *entry)
 {
@@ -39,10 +40,10 @@ static void record_pipe_owner(json_t *entry, bool writes, int pid)
 }
 
 /* Use cached attributes only, because some fds may refer to files on an unresponsive server. */
-static bool stat_fd_cached(const struct dir_entry *e, int flags, struct statx *sx)
+static bool stat_fd_cached(const struct running_fd *e, int flags, struct statx *sx)
 {
-	return statx(e->dir, e->name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, STATX_BASIC_STATS, sx) ==
-	       0;
+	return statx(AT_FDCWD, e->path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, STATX_BASIC_STATS,
+		     sx) == 0;
 }
 
 /* The mode of a /proc/PID/fd symlink reflects the access mode of the open file. */
@@ -51,7 +52,7 @@ static void scan_process_fds(json_t *pipes, int pid)
 	struct statx sx, link;
 	json_t *entry;
 
-	proc_each_fd(e, pid) {
+	running_each_fd(e, pid) {
 		entry = stat_fd_cached(&e, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx) : NULL;
 		if (!entry || !stat_fd_cached(&e, AT_SYMLINK_NOFOLLOW, &link))
 			continue;

@@ -21,6 +21,7 @@
 
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/open_sockets.h"
 
 #define LATE_MAX 16
 #define EXIT_MS	 1000
@@ -136,6 +137,7 @@ static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t 
 	dup2(sock, 3);
 	dup2(fd, 4);
 	close_range(5, ~0U, 0);
+	open_sockets_forget();
 	jsonline_init(&to, 3);
 	_exit(fn(&to, order, 4) ? 1 : 0);
 }

@@ -28,6 +28,7 @@
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/kernel/unix_name.h"
+#include "userland/lib/kernel/running_fds.h"
 
 #define OWN_DIRECTORY                                                                                        \
 	"the application writes to this file: have it use a directory of its own, and pass that to ssi-run " \
@@ -271,8 +272,8 @@ static pid_t process_using(const struct stat *wanted)
 	struct stat st;
 
 	proc_each_process(process)
-		proc_each_fd(fd, process.number)
-			if (fstatat(fd.dir, fd.name, &st, 0) == 0 && st.st_ino == wanted->st_ino &&
+		running_each_fd(fd, process.number)
+			if (stat(fd.path, &st) == 0 && st.st_ino == wanted->st_ino &&
 			    st.st_dev == wanted->st_dev)
 				return process.number;
 	return 0;

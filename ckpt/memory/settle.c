@@ -112,7 +112,7 @@ static bool has_direct_descriptor(const struct busy_thread *t)
 	char path[64], text[128];
 	unsigned int flags;
 
-	running_each_fd(e, t->tid) {
+	running_each_fd(e, t->pid) {
 		snprintf(path, sizeof(path), "fdinfo/%d", e.number);
 		if (read_text(t, path, text, sizeof(text)) &&
 		    sscanf(text, "pos: %*d flags: %o", &flags) == 1 && flags & O_DIRECT)

@@ -40,7 +40,7 @@ struct running_fd running_fds_begin(pid_t pid);
 bool running_fds_next(struct running_fd *f);
 void running_fds_end(struct running_fd *f);
 
-/* The loop declares `f`. */
+/* The loop declares `f`. `pid` must be the main thread, because older kernels list nothing for the others. */
 #define running_each_fd(f, pid)                                                                      \
 	for (__attribute__((cleanup(running_fds_end))) struct running_fd f = running_fds_begin(pid); \
 	     running_fds_next(&f);)

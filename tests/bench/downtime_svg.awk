@@ -8,8 +8,9 @@ function duration(ms) { return ms < 1000 ? sprintf("%.0f ms", ms) : sprintf("%.3
 function text(px, py, anchor, colour, words) {
 	printf "<text x=\"%.0f\" y=\"%.0f\" text-anchor=\"%s\" fill=\"%s\">%s</text>\n", px, py, anchor, colour, words
 }
-function curve(ms, name, colour, offset,	i, points) {
+function curve(ms, name, colour, other,	i, points, offset) {
 	for (i = 1; i <= NR; i++) {
+		offset = ms[i] > other[i] ? -10 : 20
 		points = points sprintf("%.0f,%.0f ", x(count[i]), y(ms[i]))
 		printf "<circle cx=\"%.0f\" cy=\"%.0f\" r=\"4\" fill=\"%s\"/>\n", x(count[i]), y(ms[i]), colour
 		text(x(count[i]) + (i == 1 ? 6 : 0), y(ms[i]) + offset, i == 1 ? "start" : "middle", colour, duration(ms[i]))
@@ -35,7 +36,7 @@ END {
 	for (i = 0; i <= decades; i++)
 		text(x(10 ^ i), 342, "middle", "#555", 10 ^ i)
 	text(330, 366, "middle", "#555", axis)
-	curve(plain, "CRIU alone", "#b4540a", -10)
-	curve(ours, "netssi", "#1560bd", 20)
+	curve(plain, "CRIU alone", "#b4540a", ours)
+	curve(ours, "netssi", "#1560bd", plain)
 	print "</svg>"
 }

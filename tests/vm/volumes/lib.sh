@@ -19,6 +19,10 @@ explain_failure()
 
 volumes_up()
 {
+	local i
+	for ((i = 1; i <= ${NODES:-3}; i++)); do
+		on "n$i" modprobe aesni_intel # the guests run no udev, which loads this module for ESP on a real node
+	done
 	tmpdir
 	at_exit explain_failure
 	install "$TEST_TOP/tests/vm/volumes/ledger.py" "$VMDIR/share/"

@@ -462,10 +462,14 @@ void move_target_removed(struct netd *n, const char *app, const struct move_valu
 	move_copy_discard(t);
 }
 
+/* The source sends this request after its dump, while the last images are still in transit. */
 static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
+	const struct move_target *t = target_of(arg, from, request);
 	const char *app = field_string(request, "app");
 
+	if (t && target_is_active(t->state))
+		volumes_split(arg, t->app, t->id);
 	if (app && strlen(app) < APP_NAME_MAX)
 		move_copy_asked(arg, app, (uint64_t)field_int(request, "id"), from, call);
 	else

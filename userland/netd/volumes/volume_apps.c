@@ -220,6 +220,17 @@ bool volumes_await(struct netd *n, const char *app, enum volume_need need, volum
 	return true;
 }
 
+void volumes_split(struct netd *n, const char *app, uint64_t id)
+{
+	struct volume_facts f;
+	struct volume_local *l = volume_local(volume_of(volume_of_app(&n->sets, app)), &f);
+
+	if (!l)
+		return;
+	l->arrival = id;
+	volumes_wake(0);
+}
+
 /* ---- the outcome of a migration ---- */
 
 typedef bool condition_fn(const struct volume_value *v, const struct volume_facts *f);

@@ -22,7 +22,7 @@
 enum volume_migration {
 	VOLUME_STAYS,
 	VOLUME_LEAVES,	/* the application has been dumped here, and the migration is not aborted */
-	VOLUME_ARRIVES, /* its images have arrived here, and it does not run yet */
+	VOLUME_ARRIVES, /* it has been dumped on the other node, and does not run here yet */
 };
 
 struct volume_facts {

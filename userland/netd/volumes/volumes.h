@@ -33,6 +33,9 @@ typedef void volumes_ready_fn(void *arg, json_t *error);
 /* Returns false if there is nothing to wait for. Otherwise calls `done` later, unless netd shuts down. */
 bool volumes_await(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done, void *arg);
 
+/* Lets the target split the mirror, because the source of the migration `id` has finished writing. */
+void volumes_split(struct netd *n, const char *app, uint64_t id);
+
 /* These add the volume to the switchover of a migration, and to its reversal. They return 0 or -errno. */
 int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
 int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app);

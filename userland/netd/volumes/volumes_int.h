@@ -37,7 +37,7 @@ struct volume_local {
 	enum volume_step delayed_step; /* has failed, and is not repeated before `retry_ms` */
 	uint64_t retry_ms, delay_ms;
 	bool isolated;
-	uint64_t arrival; /* the ID of the migration whose images have arrived */
+	uint64_t arrival; /* the ID of the migration whose source has finished writing */
 	struct volume_report report;
 	uint64_t reported_ms, measured_ms, surveyed_ms;
 	struct {

@@ -6,11 +6,13 @@
 #include <string.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/criu_locks.h"
 #include "ckpt/proc/fds.h"
+#include "ckpt/root/app_volume.h"
 #include "ckpt/task/locks.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
@@ -100,11 +102,16 @@ int handover_select(json_t *dirs, const pid_t *pids, const char *images, char er
 
 /* ---- releasing ---- */
 
-/* An unlock writes back only the locked file, but a lock often protects other files, which may be mapped. */
+/*
+ * An unlock writes back only the locked file, but a lock often protects other files, which may be mapped. The dump has
+ * already flushed a volume, and DRBD may be holding its writes by now.
+ */
 static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int err = fd < 0 || syncfs(fd) < 0 ? -errno : 0;
+	struct stat st;
+	const int err = fd < 0 || fstat(fd, &st) < 0 || (!app_volume_is(st.st_dev) && syncfs(fd) < 0) ? -errno
+												      : 0;
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "--exclusive %.800s: cannot write back the cached data: %s",

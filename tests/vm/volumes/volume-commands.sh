@@ -39,6 +39,13 @@ assert_eq "$(on n1 ssi-run --volume db:/srv/db sh -c "$describe; echo unsynced >
 assert_eq "$(on n2 ssi-run --volume db:/srv/db --workdir /srv/db cat last)" unsynced
 refuses 'no current copy.*--node n2' n3 ssi-run --volume db:/srv/db true
 
+step "a migration does not flush an exclusive directory on the volume after the split"
+on n2 ssi-run --detach --name locker --volume db:/srv/db --exclusive /srv/db flock /srv/db/last sleep 9999
+on n1 netctl migrate locker n1
+on n1 netctl signal locker KILL
+wait_volume db .app null
+wait_healthy db
+
 step "a standby on the mirror's node takes the volume over"
 for node in n2 n1; do
 	on $node ssi-run --detach --standby --name pair --volume db:/srv/db sh -c 'hostname >>/srv/db/hosts; exec sleep 9999'

@@ -43,6 +43,7 @@ inject()
 		;;
 	disk-full)
 		on "$2" sh -c 'fallocate -l 2G $0; cat /dev/zero >>$0' /var/lib/netssi-volumes/fill 2>/dev/null || :
+		sleep $((lease_ms / 1000 + 1)) # the fault outlasts a lease
 		client_continues "$([ "$app" = pg ] && echo lite || echo pg)"
 		on "$2" rm /var/lib/netssi-volumes/fill
 		;;
@@ -59,7 +60,8 @@ recover()
 }
 
 on n1 systemctl stop postgresql@17-main
-volumes_up 6000
+lease_ms=6000
+volumes_up $lease_ms
 ASK=n3 missed=0
 on n1 sh -ec 'cd /var/lib/postgresql/17/main; echo "host all all all trust" >pg_hba.conf; touch pg_ident.conf
 	printf "%s\n" "listen_addresses = '\''*'\''" "unix_socket_directories = '\'\''" "port = 5433" "shared_buffers = 4MB" \

@@ -9,15 +9,16 @@
 
 #include "ckpt/criu/criu_rpc.h"
 
-#define CRIU_IMAGE	  0x54564319U
-#define CRIU_IMAGE_MM	  0x57492820U
-#define CRIU_IMAGE_CORE	  0x55053847U
-#define CRIU_IMAGE_FILES  0x56303138U
-#define CRIU_IMAGE_FDINFO 0x56213732U
-#define CRIU_IMAGE_IDS	  0x54432030U
-#define CRIU_IMAGE_FS	  0x51403912U
-#define CRIU_IMAGE_TREE	  0x50273030U
-#define CRIU_IMAGE_STREAM 0x51465506U
+#define CRIU_IMAGE	   0x54564319U
+#define CRIU_IMAGE_MM	   0x57492820U
+#define CRIU_IMAGE_CORE	   0x55053847U
+#define CRIU_IMAGE_FILES   0x56303138U
+#define CRIU_IMAGE_FDINFO  0x56213732U
+#define CRIU_IMAGE_IDS	   0x54432030U
+#define CRIU_IMAGE_FS	   0x51403912U
+#define CRIU_IMAGE_TREE	   0x50273030U
+#define CRIU_IMAGE_STREAM  0x51465506U
+#define CRIU_IMAGE_PAGEMAP 0x56084025U
 
 /* Reads a whole file. The caller frees `data`, even on failure. Returns 0 or -errno. */
 int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size);

@@ -14,5 +14,7 @@
 void ckpt_polls_patch(const char *images);
 /* Sets MAP_NORESERVE on large mappings that only reserve address space. */
 int ckpt_reserved_mark(const char *images);
+/* Makes the page maps of CRIU 4.2 readable for CRIU 4.1, including those of the pre-copy iterations. */
+int ckpt_page_counts_patch(const char *images);
 
 #endif

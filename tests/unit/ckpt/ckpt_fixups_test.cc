@@ -93,6 +93,57 @@ TEST_F(Reserved, Damaged)
 	EXPECT_EQ(-EPROTO, ckpt_reserved_mark(top.c_str())) << "another kind of image";
 }
 
+/* ---- page maps of CRIU 4.2 ---- */
+
+class PageCounts : public PatchedImages {
+      protected:
+	static string entry(uint64_t old_count, const Fields &more = {})
+	{
+		return fields({{1, GB}, {2, old_count}, {4, 4}}) + fields(more);
+	}
+	static string pagemap(const string &first, const string &second)
+	{
+		return image(KIND_PAGEMAP, {fields({{1, 7}}), first, second});
+	}
+	const string newer = pagemap(entry(0, {{5, 300}}), entry(0, {{5, 1}}));
+};
+
+TEST_F(PageCounts, OldFieldIsFilledInEveryIteration)
+{
+	const string paths[] = {top + "/pagemap-2.img", top + "/2/pagemap-2.img",
+				top + "/1/pagemap-shmem-9.img"};
+
+	std::filesystem::create_directory(top + "/1");
+	std::filesystem::create_directory(top + "/2");
+	std::filesystem::create_symlink("2", top + "/parent");
+	std::filesystem::create_symlink("../1", top + "/2/parent");
+	for (const string &path : paths)
+		put(path, newer);
+	for (int pass = 0; pass < 2; pass++) {
+		ASSERT_EQ(0, ckpt_page_counts_patch(top.c_str()));
+		for (const string &path : paths)
+			EXPECT_EQ(pagemap(entry(0, {{5, 300}, {2, 300}}), entry(0, {{5, 1}, {2, 1}})),
+				  got(path));
+	}
+}
+
+TEST_F(PageCounts, OlderAndEmptyMapsAreUnchanged)
+{
+	for (const string &before : {pagemap(entry(3), entry(1)), image(KIND_PAGEMAP, {fields({{1, 7}})})}) {
+		put(name(top, "pagemap", 2), before);
+		ASSERT_EQ(0, ckpt_page_counts_patch(top.c_str()));
+		EXPECT_EQ(before, got(name(top, "pagemap", 2)));
+	}
+}
+
+TEST_F(PageCounts, Damaged)
+{
+	put(name(top, "pagemap", 2), image(KIND_PAGEMAP, {fields({{1, 7}}), entry(0, {{5, 300}})}));
+	damaged(name(top, "pagemap", 2), [&] { ckpt_page_counts_patch(top.c_str()); });
+	put(name(top, "pagemap", 2), newer.substr(0, newer.size() - 1));
+	EXPECT_EQ(-EPROTO, ckpt_page_counts_patch(top.c_str()));
+}
+
 /* ---- threads blocked in poll() ---- */
 
 #ifdef __x86_64__

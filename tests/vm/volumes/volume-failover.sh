@@ -97,6 +97,18 @@ on "$ASK" netctl set volume_repair_ms 0
 cluster heal "$mirror"
 wait_for "the old copy is erased" 30 slowly on "$mirror" test ! -e "$(image db)"
 client_continues db
+
+step "a former owner that cannot unmount its copy is replaced"
+roles
+on "$owner" sh -c 'cd /proc/$(pgrep -x python3)/root/srv/db && setsid -f sleep 9999 <&- >&- 2>&-'
+on "$ASK" netctl migrate db "$mirror"
+wait_volume db '.copies[1].error | test("still uses")' true
+on "$ASK" netctl set volume_repair_ms 3s
+wait_volume db '.copies[1] | .node + " " + .state' "$ASK current"
+on "$ASK" netctl set volume_repair_ms 0
+on "$owner" pkill -fx 'sleep 9999'
+wait_for "the old copy is erased" 30 slowly on "$owner" test ! -e "$(image db)"
+client_continues db
 clients_end
 
 step "a stale copy is used only after a revert"

@@ -96,10 +96,11 @@ static bool needs_repair(struct netd *n, const struct volume_value *v)
 {
 	const uint64_t delay_ms = member_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
-	const bool cannot_grow = v->mirror.bytes < v->owner.bytes && *v->mirror.report.error;
+	/* An error stays while a step keeps failing, such as a growth or the release of a former owner's mount. */
+	const bool mirror_works = volume_copy_usable(n, &v->mirror) && !*v->mirror.report.error;
 
 	if (volume_is_doubtful(n, v) || v->copies < 2 || v->phase != VOLUME_ALONE || v->next.node ||
-	    !volume_copy_usable(n, &v->owner) || (volume_copy_usable(n, &v->mirror) && !cannot_grow))
+	    !volume_copy_usable(n, &v->owner) || mirror_works)
 		return false;
 	return !mirror ||
 	       (delay_ms && (uint64_t)realtime_ms() >= MAX(v->since_ms, mirror->changed_ms) + delay_ms);

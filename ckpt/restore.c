@@ -27,6 +27,7 @@
 #include "ckpt/sockets/peer_plan.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
+#include "ckpt/task/tasks.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
@@ -64,7 +65,8 @@ static int patch_images(struct ckpt_job *j)
 {
 	int err = ckpt_reserved_mark(j->dir);
 
-	err = err ?: ckpt_page_counts_patch(j->dir) ?: socket_state_patch(j->dir);
+	err = err ?: ckpt_page_counts_patch(j->dir) ?: ckpt_capabilities_patch(j->dir);
+	err = err ?: socket_state_patch(j->dir);
 	err = err ?: (nested_pids() ? 0 : adopt_mark(j->dir, j->root));
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));

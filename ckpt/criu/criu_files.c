@@ -53,12 +53,8 @@ static void put_varint(FILE *f, uint64_t v)
 	fputc((int)v, f);
 }
 
-/*
- * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
- * it. Returns NULL if out of memory.
- */
-static char *replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
-			   size_t *size)
+char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
+			 size_t *size)
 {
 	const unsigned char *at = m.at;
 	char *out = NULL;
@@ -85,7 +81,7 @@ static char *replace_field(struct rpc_reader m, unsigned int number, const void 
 static char *remove_field(char *message, unsigned int number, size_t *len)
 {
 	struct rpc_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
-	char *out = message ? replace_field(m, number, NULL, 0, len) : NULL;
+	char *out = message ? criu_replace_field(m, number, NULL, 0, len) : NULL;
 
 	free(message);
 	return out;
@@ -95,16 +91,16 @@ static char *remove_field(char *message, unsigned int number, size_t *len)
 static char *renamed_socket(struct rpc_reader sock, const char *name, size_t *len)
 {
 	size_t size = 0;
-	_free_ char *out = replace_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
+	_free_ char *out = criu_replace_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
 
 	sock = (struct rpc_reader){(unsigned char *)out, (unsigned char *)out + size};
-	return out ? replace_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
+	return out ? criu_replace_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
 }
 
 static char *changed_file(struct rpc_reader file, const struct criu_file_change *c, size_t *len)
 {
-	char *out = remove_field(replace_field(file, FILE_NAME, c->name, strlen(c->name), len), FILE_EXTERNAL,
-				 len);
+	char *out = remove_field(criu_replace_field(file, FILE_NAME, c->name, strlen(c->name), len),
+				 FILE_EXTERNAL, len);
 
 	if (c->any_mode)
 		out = remove_field(out, FILE_MODE, len);
@@ -118,7 +114,8 @@ static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_
 	size_t len = 0, size = 0;
 	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
 	_free_ char *whole =
-		inner ? replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size) : NULL;
+		inner ? criu_replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size)
+		      : NULL;
 
 	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
 }
@@ -187,7 +184,7 @@ static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const str
 		return -ENOMEM;
 	memcpy(inner, file.at, had);
 	memcpy(inner + had, more->data, more->len);
-	whole = replace_field(entry, of, inner, had + more->len, &size);
+	whole = criu_replace_field(entry, of, inner, had + more->len, &size);
 	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
 }
 
@@ -260,7 +257,7 @@ static int put_rewritten(FILE *f, const void *arg)
 	while (!err && (err = criu_image_next(&r->entries, &entry)) > 0) {
 		enum entry_field type = rewrite_entry(r, entry);
 		size_t size = (size_t)(entry.end - entry.at);
-		_free_ char *whole = type ? replace_field(entry, type, r->text, r->len, &size) : NULL;
+		_free_ char *whole = type ? criu_replace_field(entry, type, r->text, r->len, &size) : NULL;
 
 		if (ferror(r->scratch) || (type && !whole))
 			return -ENOMEM;

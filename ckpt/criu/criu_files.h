@@ -58,6 +58,12 @@ enum fifo_field { FIFO_FILE = 3 };
 
 /* Returns a non-repeated field of a message, or all zeros if it is absent. */
 struct rpc_field criu_field(struct rpc_reader message, unsigned int number);
+/*
+ * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
+ * it. Returns NULL if out of memory.
+ */
+char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
+			 size_t *size);
 
 /*
  * Returns the path of an entry, or NULL if it has none. The caller frees it. A socket's name may be

@@ -32,18 +32,6 @@ static void restore_free(struct restore *s)
 
 /* ---- the two snapshots ---- */
 
-static int load_saved(struct restore *s, int images)
-{
-	int fd = openat(images, TASKS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), err;
-	FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
-
-	if (!file)
-		return errno == ENOENT ? 0 : -errno;
-	err = tasks_parse(&s->was, file);
-	fclose(file);
-	return err;
-}
-
 /* The supervisor has loaded the programs before the freeze. */
 static int open_readers(struct restore *s, int images)
 {
@@ -198,7 +186,7 @@ int tasks_restore(int images, char error[CKPT_ERROR_MAX])
 	int err, late;
 
 	*error = '\0';
-	err = tasks_restore_locks(&s.remote, images, error) ?: load_saved(&s, images);
+	err = tasks_restore_locks(&s.remote, images, error) ?: tasks_load(&s.was, images);
 	if (!err && s.was.threads)
 		err = open_readers(&s, images) ?: read_restored(&s) ?: correct(&s, error) ?: verify(&s, error);
 	late = remote_end(&s.remote);

@@ -65,5 +65,7 @@ bool task_is_pinned(const struct task_thread *thread);
 /* state_file.c. tasks_parse() sorts the result, and returns 0 or -EPROTO. */
 void tasks_print(const struct tasks *all, FILE *to);
 int tasks_parse(struct tasks *all, FILE *from);
+/* Parses TASKS_FILE in the directory `images`, if that file exists. Returns 0 or -errno. */
+int tasks_load(struct tasks *all, int images);
 
 #endif

@@ -9,6 +9,7 @@
  *   directory TID PATH               two hexadecimal digits for each byte
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -158,4 +159,12 @@ int tasks_parse(struct tasks *all, FILE *from)
 		}
 	tasks_sort(all);
 	return 0;
+}
+
+int tasks_load(struct tasks *all, int images)
+{
+	const int fd = openat(images, TASKS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	_fclose_ FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+
+	return file ? tasks_parse(all, file) : errno == ENOENT ? 0 : -errno;
 }

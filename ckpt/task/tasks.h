@@ -22,6 +22,8 @@ json_t *ckpt_tasks_placement(const pid_t *pids);
 int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
 int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX]);
+/* On the target, corrects the capabilities of threads that AppArmor confines. Returns 0 or -errno. */
+int ckpt_capabilities_patch(const char *images);
 
 /* The rest is internal to this layer. */
 struct tasks;

@@ -5,6 +5,7 @@
 # layer: apparmor
 # Migrates a server that AppArmor confines. n2 has the defaults of other distributions: Ubuntu's security modules, no
 # pressure accounting like RHEL, and no TIPC like Amazon Linux.
+# shellcheck disable=SC2016
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
@@ -28,6 +29,7 @@ warnings() { on "$1" netctl check --no-bpf -j | jq -r '.[] | select(.ok != "ok")
 is_confined()
 {
 	assert_eq "$(on "$1" ps -o label= -C redis-server)" 'cache (enforce)' "the label on $1"
+	assert_match "$(on "$1" sh -c 'grep CapPrm "/proc/$(pgrep -x redis-server)/status"')" fff "the capabilities that the profile forbids"
 	assert_match "$(cli save)" ERR "a write that the profile forbids"
 }
 

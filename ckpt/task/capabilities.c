@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Keeps the capabilities of threads that AppArmor confines. CRIU reads them with capget(), from whose result AppArmor
+ * removes all that the profile forbids. The thread would lack them after a change of its profile, so the target replaces
+ * the sets in CRIU's image with those of the snapshot.
+ */
+#include <errno.h>
+
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/task/state.h"
+#include "ckpt/task/tasks.h"
+#include "userland/lib/util/dirs.h"
+
+enum core_field { CORE_THREAD = 5, THREAD_CREDS = 10 };
+enum creds_field { CREDS_PERMITTED = 10, CREDS_EFFECTIVE = 11, CREDS_PROFILE = 15 };
+
+/* A set is a repeated field of two words. */
+static void put_set(FILE *to, enum creds_field field, __u64 set)
+{
+	criu_put_int(to, field, (uint32_t)set);
+	criu_put_int(to, field, set >> 32);
+}
+
+/* Returns the new message, which the caller frees. */
+static char *with_sets(struct rpc_reader creds, const struct task_thread *thread, size_t *len)
+{
+	char *text = NULL;
+	FILE *to = must(open_memstream(&text, len));
+	struct rpc_field f;
+
+	for (const unsigned char *at = creds.at; rpc_next(&creds, &f) > 0; at = creds.at)
+		if (f.number != CREDS_PERMITTED && f.number != CREDS_EFFECTIVE)
+			fwrite(at, (size_t)(creds.at - at), 1, to);
+	put_set(to, CREDS_PERMITTED, thread->value[ATTR_CAP_PERMITTED]);
+	put_set(to, CREDS_EFFECTIVE, thread->value[ATTR_CAP_EFFECTIVE]);
+	return must(fclose(to) == 0 ? text : NULL);
+}
+
+/* `saved` is loaded for the first confined thread. The comparison after the restore reports a thread that is skipped. */
+static int patch_core(int dir, const char *name, pid_t tid, struct tasks *saved)
+{
+	_free_ unsigned char *data = NULL;
+	_free_ char *creds = NULL, *thread = NULL, *whole = NULL;
+	struct rpc_reader core, old_thread, old_creds;
+	const struct task_thread *was;
+	size_t len = 0;
+	int err = criu_image_only(dir, name, CRIU_IMAGE_CORE, &data, &core);
+
+	if (err)
+		return err;
+	old_thread = criu_field(core, CORE_THREAD).bytes;
+	old_creds = criu_field(old_thread, THREAD_CREDS).bytes;
+	if (!criu_field(old_creds, CREDS_PROFILE).number)
+		return 0;
+	err = saved->threads ? 0 : tasks_load(saved, dir);
+	was = err ? NULL : tasks_find(saved, tid);
+	if (!was || was->value[ATTR_CAP_PERMITTED] == TASK_UNKNOWN ||
+	    was->value[ATTR_CAP_EFFECTIVE] == TASK_UNKNOWN)
+		return err;
+	creds = with_sets(old_creds, was, &len);
+	thread = must(criu_replace_field(old_thread, THREAD_CREDS, creds, len, &len));
+	whole = must(criu_replace_field(core, CORE_THREAD, thread, len, &len));
+	return criu_image_replace_only(dir, name, CRIU_IMAGE_CORE, whole, len);
+}
+
+int ckpt_capabilities_patch(const char *images)
+{
+	_tasks_ saved = {0};
+	int err = 0, tid;
+
+	dir_each(e, opendir(images))
+		if (!err && sscanf(e.name, "core-%d.img", &tid) == 1)
+			err = patch_core(e.dir, e.name, tid, &saved);
+	return err;
+}

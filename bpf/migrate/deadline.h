@@ -7,6 +7,12 @@
 
 #define DEADLINE_UNKNOWN (-1LL)
 
+/* The thread's last system call. The result is 0 unless that call was interrupted. */
+struct interrupted_call {
+	__u64 ip, sp, argument;
+	__s32 number, result;
+};
+
 /* Times are the nanoseconds that remain, 0 after the deadline, or DEADLINE_UNKNOWN. */
 struct deadline {
 	char restart[32];     /* name of the kernel function in the thread's restart block */
@@ -15,6 +21,9 @@ struct deadline {
 	__s64 poll_ns;	      /* read as that of a poll() */
 	__s64 interrupted_ns; /* the timer that the thread cancelled in order to stop */
 	__s32 sleep_clock, pad;
+#if defined(__aarch64__) || defined(__TARGET_ARCH_arm64)
+	struct interrupted_call call;
+#endif
 };
 
 #endif

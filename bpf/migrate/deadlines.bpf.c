@@ -96,6 +96,59 @@ int note_deadline(struct bpf_raw_tracepoint_args *ctx)
 	return 0;
 }
 
+#ifdef __TARGET_ARCH_arm64
+
+#define EINTR		      4
+#define ERESTARTSYS	      512
+#define ERESTART_RESTARTBLOCK 516
+
+struct pt_regs___arm64 {
+	__u64 sp, pc, orig_x0;
+	__s32 syscallno;
+} __attribute__((preserve_access_index));
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, THREADS);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, __s32); /* thread ID */
+	__type(value, struct interrupted_call);
+} calls SEC(".maps");
+
+/* The registers of a stopped arm64 thread no longer show its call. The number is negative after sigreturn(). */
+SEC("raw_tp/sys_exit")
+int note_call(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct pt_regs___arm64 *regs = (void *)ctx->args[0];
+	const __s32 tid = (__s32)bpf_get_current_pid_tgid();
+	const __s64 error = -(__s64)ctx->args[1];
+	struct interrupted_call call = {.result = -error};
+
+	if (error != EINTR && (error < ERESTARTSYS || error > ERESTART_RESTARTBLOCK)) {
+		if (bpf_map_lookup_elem(&calls, &tid))
+			bpf_map_delete_elem(&calls, &tid);
+		return 0;
+	}
+	call.ip = BPF_CORE_READ(regs, pc);
+	call.sp = BPF_CORE_READ(regs, sp);
+	call.argument = BPF_CORE_READ(regs, orig_x0);
+	call.number = BPF_CORE_READ(regs, syscallno);
+	bpf_map_update_elem(&calls, &tid, &call, BPF_ANY);
+	return 0;
+}
+
+static __always_inline void add_call(struct deadline *out, __s32 tid)
+{
+	const struct interrupted_call *call = bpf_map_lookup_elem(&calls, &tid);
+
+	if (call)
+		out->call = *call;
+}
+
+#else
+#define add_call(out, tid)
+#endif
+
 static __always_inline __s64 until(__s64 deadline, __s64 now)
 {
 	return deadline > now ? deadline - now : 0;
@@ -136,6 +189,7 @@ int deadline_of(struct bpf_iter__task *ctx)
 	tid = BPF_CORE_READ(task, pid);
 	noted = bpf_map_lookup_elem(&interrupted, &tid);
 	out.interrupted_ns = noted ? until(*noted, now) : DEADLINE_UNKNOWN;
+	add_call(&out, tid);
 	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
 	return 0;
 }

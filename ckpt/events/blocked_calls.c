@@ -33,12 +33,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#ifdef __x86_64__
-
-#define SYSCALL_BYTES 2
-#define RED_ZONE      128
-#define NS_PER_S      1000000000LL
-#define NS_PER_MS     1000000LL
+#define RED_ZONE  128
+#define NS_PER_S  1000000000LL
+#define NS_PER_MS 1000000LL
 
 /* ---- the noted calls ---- */
 
@@ -78,9 +75,9 @@ void blocked_call_note(pid_t tid)
 	struct user_regs_struct regs;
 	struct blocked_call call;
 
-	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || trace(PTRACE_GETREGS, tid, 0, &regs) < 0)
+	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || registers_get(tid, &regs) < 0)
 		return;
-	call = blocked_call_find(tid, &regs);
+	call = blocked_call_find(tid, regs);
 	remember(&call);
 	call.tid = nested_pid_inner(tid);
 	if (call.method != RESUME_NOTHING)
@@ -155,9 +152,9 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
 	if (trace(PTRACE_GETSIGMASK, tid, sizeof(mask), &mask) < 0)
 		return false;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(all), &all);
-	done = trace(PTRACE_SETREGS, tid, 0, regs) == 0 && remote_step(tid, &stop_owed) == 0 &&
+	done = registers_set(tid, regs) == 0 && remote_step(tid, &stop_owed) == 0 &&
 	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && remote_step(tid, &stop_owed) == 0 &&
-	       trace(PTRACE_GETREGS, tid, 0, regs) == 0;
+	       registers_get(tid, regs) == 0;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(mask), &mask);
 	if (stop_owed)
 		kill(tid, SIGSTOP);
@@ -170,24 +167,52 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
  */
 static long long make_restart_block(const struct blocked_call *call, int64_t ns, struct user_regs_struct regs)
 {
-	regs.rax = (unsigned long long)call->number;
-	regs.orig_rax = ~0ULL;
-	regs.rip = call->ip - SYSCALL_BYTES;
 	if (call->number == SYS_poll) {
-		regs.rdx = milliseconds(ns);
+		REG_ARG3(&regs) = milliseconds(ns);
 	} else if (call->number == SYS_futex) {
-		regs.r10 = push_timespec(call, ns);
+		REG_ARG4(&regs) = push_timespec(call, ns);
 	} else {
-		regs.r10 = call->number == SYS_nanosleep ? regs.rsi : regs.r10; /* for the remaining time */
-		regs.rax = SYS_clock_nanosleep;
-		regs.rdi = (unsigned long long)call->clock;
-		regs.rsi = 0;
-		regs.rdx = push_timespec(call, ns);
+		if (call->number == SYS_nanosleep)
+			REG_ARG4(&regs) = REG_ARG2(&regs); /* for the remaining time */
+		REG_NUMBER(&regs) = SYS_clock_nanosleep;
+		REG_ARG1(&regs) = (unsigned long long)call->clock;
+		REG_ARG2(&regs) = 0;
+		REG_ARG3(&regs) = push_timespec(call, ns);
 	}
-	return run_interrupted(call->tid, &regs) ? (long long)regs.rax : -EINTR;
+	return run_interrupted(call->tid, &regs) ? (long long)REG_RESULT(&regs) : -EINTR;
 }
 
 /* ---- resuming ---- */
+
+/* Sets the registers to those with which the program started the call. */
+static void rewind_call(const struct blocked_call *call, struct user_regs_struct *regs)
+{
+	registers_leave_call(regs);
+	REG_IP(regs) = call->ip - SYSCALL_BYTES;
+	REG_NUMBER(regs) = (unsigned long long)call->number;
+#ifdef __aarch64__
+	REG_ARG1(regs) = call->argument;
+#endif
+}
+
+/* Makes the rewound call end with this result. */
+static void set_result(const struct blocked_call *call, long long result, struct user_regs_struct regs)
+{
+#ifdef __x86_64__
+	regs.rip = call->ip;
+	regs.orig_rax = (unsigned long long)call->number;
+	regs.rax = (unsigned long long)result;
+	registers_set(call->tid, &regs);
+#else
+	/* A restart uses the kernel's copy of the first argument, which only a real call can set. */
+	REG_NUMBER(&regs) = SYS_getpid;
+	if (!run_interrupted(call->tid, &regs))
+		return;
+	REG_NUMBER(&regs) = (unsigned long long)call->number;
+	REG_RESULT(&regs) = (unsigned long long)result;
+	register_set_io(PTRACE_SETREGSET, call->tid, NT_PRSTATUS, &regs, sizeof(regs));
+#endif
+}
 
 /*
  * The handshake may have ended after connect() was interrupted. A restored socket does not remember that a
@@ -208,20 +233,18 @@ static void resume(const struct noted *n, struct user_regs_struct regs)
 	int64_t ns = call->left_ns - (monotonic_ns() - n->at_ns);
 	long long result = call->result;
 
-	if (call->method == RESUME_NOTHING || regs.rsp != call->sp ||
-	    (regs.rip != call->ip && regs.rip != call->ip - SYSCALL_BYTES))
+	if (call->method == RESUME_NOTHING || REG_SP(&regs) != call->sp ||
+	    (REG_IP(&regs) != call->ip && REG_IP(&regs) != call->ip - SYSCALL_BYTES))
 		return;
 	ns = ns > 0 ? ns : 0;
+	rewind_call(call, &regs);
 	if (call->method == RESUME_SHORTER && !shorten(call, ns, &regs))
 		return;
 	if (call->method == RESUME_RESTART_BLOCK)
 		result = make_restart_block(call, ns, regs);
-	if (call->number == SYS_connect && has_connected(call->tid, (int)regs.rdi))
+	if (call->number == SYS_connect && has_connected(call->tid, (int)REG_ARG1(&regs)))
 		result = 0;
-	regs.rip = call->ip;
-	regs.orig_rax = (unsigned long long)call->number;
-	regs.rax = (unsigned long long)result;
-	trace(PTRACE_SETREGS, call->tid, 0, &regs);
+	set_result(call, result, regs);
 }
 
 void blocked_call_resume(pid_t tid)
@@ -229,25 +252,14 @@ void blocked_call_resume(pid_t tid)
 	struct user_regs_struct regs;
 	const struct noted *n;
 
+	vectors_restore(tid);
 	load_saved_calls();
-	if (trace(PTRACE_GETREGS, tid, 0, &regs) < 0)
+	if (registers_get(tid, &regs) < 0)
 		return;
 	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
-	if (!lookup(tid) && (long long)regs.rax == -EINTR)
+	if (!lookup(tid) && (long long)REG_RESULT(&regs) == -EINTR)
 		blocked_call_note(tid);
 	n = lookup(tid);
 	if (n)
 		resume(n, regs);
 }
-
-#else /* on other architectures, interrupted calls fail with EINTR */
-
-void blocked_call_note(pid_t tid)
-{
-}
-
-void blocked_call_resume(pid_t tid)
-{
-}
-
-#endif

@@ -5,7 +5,8 @@
 
 #include <stdint.h>
 #include <sys/types.h>
-#include <sys/user.h>
+
+#include "ckpt/task/registers.h"
 
 /* The kernel's internal results of an interrupted call. */
 #define ERESTARTSYS	      512
@@ -30,13 +31,20 @@ struct blocked_call {
 	int64_t left_ns; /* remaining time */
 	int32_t clock;	 /* of a sleep */
 	int32_t pad;
+#ifdef __aarch64__
+	uint64_t argument; /* the first one, whose register also takes the result */
+#endif
 };
 
-#ifdef __x86_64__
+/* arm64 has only the newer forms of these calls. No thread is ever in a call with these numbers. */
+#ifndef SYS_poll
+#define SYS_poll       (-2)
+#define SYS_epoll_wait (-3)
+#endif
+
 /* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
-struct blocked_call blocked_call_find(pid_t tid, const struct user_regs_struct *regs);
+struct blocked_call blocked_call_find(pid_t tid, struct user_regs_struct regs);
 /* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
 unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *regs);
-#endif
 
 #endif

@@ -20,10 +20,6 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-#ifdef __x86_64__
-
-#define USER_CS_64 0x33
-
 static int bpf(int command, union bpf_attr *attr)
 {
 	return (int)syscall(SYS_bpf, command, attr, sizeof(*attr));
@@ -75,7 +71,8 @@ static int original_call(const struct deadline *d, const struct user_regs_struct
 	if (strcmp(d->restart, "futex_wait_restart") == 0)
 		return SYS_futex;
 	if (strcmp(d->restart, "hrtimer_nanosleep_restart") == 0)
-		return regs->rdi < (unsigned long long)getpagesize() ? SYS_clock_nanosleep : SYS_nanosleep;
+		return REG_ARG1(regs) < (unsigned long long)getpagesize() ? SYS_clock_nanosleep
+									  : SYS_nanosleep;
 	return SYS_restart_syscall;
 }
 
@@ -86,9 +83,9 @@ static void find_restart_block(struct blocked_call *call, const struct user_regs
 
 	if (known)
 		call->number = original_call(&d, regs);
-	if (call->number == SYS_poll && ((int)regs->rdx < 0 || !known))
+	if (call->number == SYS_poll && ((int)REG_ARG3(regs) < 0 || !known))
 		repeat(call);
-	else if (call->number == SYS_futex && (regs->rsi & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET)
+	else if (call->number == SYS_futex && (REG_ARG2(regs) & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET)
 		repeat(call); /* the timeout is absolute */
 	else if (!known || call->number == SYS_restart_syscall)
 		return;
@@ -108,9 +105,9 @@ unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *re
 	case SYS_epoll_pwait:
 	case SYS_epoll_pwait2:
 	case SYS_semtimedop:
-		return &regs->r10;
+		return &REG_ARG4(regs);
 	case SYS_rt_sigtimedwait:
-		return &regs->rdx;
+		return &REG_ARG3(regs);
 	default:
 		return NULL;
 	}
@@ -173,30 +170,59 @@ static void find_failed_call(struct blocked_call *call, struct user_regs_struct 
 	}
 }
 
-struct blocked_call blocked_call_find(pid_t tid, const struct user_regs_struct *regs)
-{
-	struct blocked_call call = {.tid = tid,
-				    .number = (int32_t)regs->orig_rax,
-				    .result = (int32_t)regs->rax,
-				    .ip = regs->rip,
-				    .sp = regs->rsp};
+/* ---- the interrupted call ---- */
 
-	if (regs->cs != USER_CS_64 || call.number < 0)
+/* interrupted_call() sets the call's number, which is negative if there is no call, and returns its result. */
+#ifdef __x86_64__
+
+static long long interrupted_call(struct blocked_call *call, struct user_regs_struct *regs)
+{
+	call->number = (int32_t)regs->orig_rax;
+	return (long long)regs->rax;
+}
+
+#else
+
+/*
+ * Before an arm64 thread stops, the kernel forgets its call, and rewinds it if it is to be restarted. A tracepoint has
+ * recorded the call. The record does not apply if the thread has entered a signal handler since.
+ */
+static long long interrupted_call(struct blocked_call *call, struct user_regs_struct *regs)
+{
+	struct deadline d;
+
+	call->number = -1;
+	if (!read_deadline(call->tid, &d) || !d.call.result || d.call.sp != regs->sp ||
+	    d.call.ip != regs->pc + (d.call.result == -EINTR ? 0 : SYSCALL_BYTES))
+		return 0;
+	call->number = d.call.number;
+	call->ip = d.call.ip;
+	call->argument = REG_ARG1(regs) = d.call.argument;
+	return d.call.result;
+}
+
+#endif
+
+struct blocked_call blocked_call_find(pid_t tid, struct user_regs_struct regs)
+{
+	struct blocked_call call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)};
+	const long long result = interrupted_call(&call, &regs);
+
+	call.result = (int32_t)result;
+	if (!registers_are_64_bit(&regs) || call.number < 0)
 		return call;
-	switch (-(long long)regs->rax) {
+	switch (-result) {
 	case ERESTARTSYS:
 	case ERESTARTNOINTR:
 	case ERESTARTNOHAND:
 		call.method = RESUME_REPEAT;
 		break;
 	case ERESTART_RESTARTBLOCK:
-		find_restart_block(&call, regs);
+		find_restart_block(&call, &regs);
 		break;
 	case EINTR:
-		find_failed_call(&call, *regs);
+		find_failed_call(&call, regs);
 		break;
 	}
 	return call;
 }
-
-#endif

@@ -13,6 +13,8 @@
 
 /* An array of struct blocked_call; see ckpt/events/blocked_calls.h. */
 #define BLOCKED_CALLS_FILE "blocked-calls"
+/* The SVE registers of arm64 threads; see ckpt/events/vectors.c. */
+#define VECTORS_FILE "vectors"
 /* An array of struct timer_signal: the timers that expired after CRIU had saved the pending signals. */
 #define TIMER_SIGNALS_FILE "timer-signals"
 /* The processes that a signal has stopped; see ckpt/preload/stop_reports.c. */

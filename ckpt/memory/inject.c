@@ -141,8 +141,12 @@ static bool may_be_in_sequence(pid_t tid)
 static bool create_in(pid_t tid, int process, int *fds, int n)
 {
 	struct remote r = {.tid = tid};
-	bool created = trace(PTRACE_SETOPTIONS, tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) == 0;
+	bool created = vectors_note(tid) &&
+		       trace(PTRACE_SETOPTIONS, tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) == 0;
 
+#ifdef __aarch64__
+	blocked_call_note(tid); /* remote_end() cannot put back a call that the registers do not show */
+#endif
 	for (int i = 0; created && i < n; i++) {
 		/* This kind of userfaultfd needs no privilege. */
 		long theirs = remote_call(&r, SYS_userfaultfd, O_CLOEXEC | O_NONBLOCK | UFFD_USER_MODE_ONLY);

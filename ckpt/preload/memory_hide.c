@@ -66,6 +66,9 @@ static void put_flags(FILE *to, uint64_t flags)
 		[17] = "dc", [21] = "nr", [22] = "ht", [25] = "wf", [26] = "dd", [29] = "hg",
 		[30] = "nh", [31] = "mg", [37] = "ss", [40] = "dp"};
 
+#ifdef __aarch64__
+	flags &= ~(1ULL << 37); /* it permits memory tagging, and does not mark a shadow stack */
+#endif
 	fputs("VmFlags: ", to);
 	for (int i = 0; i < 64; i++)
 		if (flags >> i & 1 && names[i])

@@ -3,6 +3,7 @@
  * Preloaded into CRIU to dump an open /proc/PID directory. CRIU overwrites the terminating NUL of that path
  * with a slash, and so saves whatever follows in its buffer. A second NUL keeps the path valid.
  */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -12,7 +13,7 @@
 
 EXPORTED ssize_t readlink(const char *restrict path, char *restrict buf, size_t size)
 {
-	ssize_t n = syscall(SYS_readlink, path, buf, size);
+	ssize_t n = syscall(SYS_readlinkat, AT_FDCWD, path, buf, size);
 
 	if (n > (ssize_t)strlen(PROC) && (size_t)n + 1 < size && memcmp(buf, PROC, strlen(PROC)) == 0)
 		buf[n + 1] = '\0';

@@ -68,6 +68,10 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	}
 	if (request == PTRACE_DETACH && stop_report_released(tid))
 		return 0;
+	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vectors_note(tid)) {
+		errno = EOPNOTSUPP;
+		return -1;
+	}
 	before_request(request, tid, addr, data);
 	result = trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)

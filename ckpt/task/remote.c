@@ -2,7 +2,6 @@
 /* Runs system calls in a stopped thread with ptrace(). See remote.h. */
 #include "ckpt/task/remote.h"
 
-#include <elf.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -12,51 +11,15 @@
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ckpt/task/registers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define EXTENDED_MAX 16384 /* bytes; the x86 registers take 11 KB with AMX */
-
-/* ---- the architecture ---- */
-
-#if defined(__x86_64__)
-
-#define INSTRUCTION	"\x0f\x05"
-#define EXTENDED_SET	NT_X86_XSTATE
-#define STACK(regs)	((regs)->rsp)
-#define RESULT(regs)	((regs)->rax)
-#define CODE_SEGMENT_64 0x33
-
-static bool set_call(struct user_regs_struct *regs, unsigned long at, long number,
-		     const unsigned long args[6])
-{
-	regs->rip = at;
-	regs->rax = (unsigned long)number;
-	regs->orig_rax = -1UL; /* there is no interrupted call to restart */
-	regs->rdi = args[0];
-	regs->rsi = args[1];
-	regs->rdx = args[2];
-	regs->r10 = args[3];
-	regs->r8 = args[4];
-	regs->r9 = args[5];
-	return regs->cs == CODE_SEGMENT_64;
-}
-
-#else /* Every call fails, and so does a restore that needs one. */
-
-#define INSTRUCTION  ""
-#define EXTENDED_SET NT_PRFPREG
-#define STACK(regs)  ((void)(regs), 0UL)
-#define RESULT(regs) 0
-
-#define set_call(regs, at, number, args) ((void)(number), (void)(args), false)
-
-#endif
 
 /* ---- saving and restoring the thread ---- */
 
@@ -79,13 +42,6 @@ static int registers(pid_t tid, enum __ptrace_request request, long set, void *d
 	return 0;
 }
 
-static int general_registers(pid_t tid, enum __ptrace_request request, struct user_regs_struct *regs)
-{
-	size_t size = sizeof(*regs);
-
-	return registers(tid, request, NT_PRSTATUS, regs, &size);
-}
-
 static bool copy(pid_t tid, bool write, unsigned long address, void *data, size_t size)
 {
 	struct iovec here = {data, size}, there = {(void *)address, size};
@@ -106,7 +62,7 @@ static unsigned long find_instruction(pid_t tid)
 
 		if (!code || !copy(tid, false, map.start, code, size))
 			continue;
-		found = memmem(code, size, INSTRUCTION, sizeof(INSTRUCTION) - 1);
+		found = memmem(code, size, SYSCALL_CODE, SYSCALL_BYTES);
 		return found ? map.start + (size_t)(found - code) : 0;
 	}
 	return 0;
@@ -142,7 +98,7 @@ static int begin(struct remote *r)
 	saved->instruction = instruction_in(r->tid);
 	if (!saved->instruction)
 		return -ENOEXEC;
-	if (general_registers(r->tid, PTRACE_GETREGSET, &saved->regs) < 0 ||
+	if (registers_get(r->tid, &saved->regs) < 0 ||
 	    ptrace(PTRACE_GETSIGMASK, r->tid, sizeof(uint64_t), &saved->signal_mask) < 0 ||
 	    ptrace(PTRACE_SETSIGMASK, r->tid, sizeof(uint64_t), &all_signals) < 0)
 		return -errno;
@@ -153,7 +109,7 @@ static int begin(struct remote *r)
 /* Arguments go to the start of the page with the stack pointer, because that page is known to be writable. */
 static unsigned long data_address(const struct remote_saved *saved)
 {
-	return (STACK(&saved->regs) - 1) & ~(REMOTE_DATA_MAX - 1UL);
+	return (REG_SP(&saved->regs) - 1) & ~(REMOTE_DATA_MAX - 1UL);
 }
 
 unsigned long remote_data(struct remote *r, const void *data, size_t size)
@@ -190,7 +146,7 @@ int remote_end(struct remote *r)
 		return -EFAULT;
 	if ((s->extended_len &&
 	     registers(r->tid, PTRACE_SETREGSET, EXTENDED_SET, s->extended, &s->extended_len)) ||
-	    general_registers(r->tid, PTRACE_SETREGSET, &s->regs) ||
+	    registers_set(r->tid, &s->regs) < 0 ||
 	    ptrace(PTRACE_SETSIGMASK, r->tid, sizeof(uint64_t), &s->signal_mask) < 0 ||
 	    (s->stop_consumed && kill(r->tid, SIGSTOP) < 0))
 		return -errno;
@@ -229,6 +185,20 @@ int remote_step(pid_t tid, bool *stop_consumed)
 	}
 }
 
+static void set_call(struct user_regs_struct *regs, unsigned long at, long number,
+		     const unsigned long args[6])
+{
+	registers_leave_call(regs);
+	REG_IP(regs) = at;
+	REG_NUMBER(regs) = (unsigned long)number;
+	REG_ARG1(regs) = args[0];
+	REG_ARG2(regs) = args[1];
+	REG_ARG3(regs) = args[2];
+	REG_ARG4(regs) = args[3];
+	REG_ARG5(regs) = args[4];
+	REG_ARG6(regs) = args[5];
+}
+
 long remote_syscall(struct remote *r, long number, const unsigned long args[6])
 {
 	struct user_regs_struct regs;
@@ -237,11 +207,11 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6])
 	if (err)
 		return err;
 	regs = r->saved->regs;
-	if (!set_call(&regs, r->saved->instruction, number, args))
+	if (!registers_are_64_bit(&regs))
 		return -ENOEXEC;
-	err = general_registers(r->tid, PTRACE_SETREGSET, &regs);
+	set_call(&regs, r->saved->instruction, number, args);
+	err = registers_set(r->tid, &regs) < 0 ? -errno : 0;
 	for (int stops = 0; !err && stops < 2; stops++) /* the entry and the exit */
 		err = remote_step(r->tid, &r->saved->stop_consumed);
-	err = err ?: general_registers(r->tid, PTRACE_GETREGSET, &regs);
-	return err ?: (long)RESULT(&regs);
+	return err ?: registers_get(r->tid, &regs) < 0 ? -errno : (long)REG_RESULT(&regs);
 }

@@ -11,6 +11,10 @@ extern "C" {
 void blocked_call_note(pid_t)
 {
 }
+bool vectors_note(pid_t)
+{
+	return true;
+}
 void blocked_call_resume(pid_t)
 {
 }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 
@@ -16,17 +17,15 @@
 
 static inline bool write_tracking_works(void)
 {
-#ifdef __x86_64__ /* ckpt/task/remote.c supports no other architecture */
 	_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
 	_close_ int maps = open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
 	struct procmap_query first = {.size = sizeof(first),
 				      .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA};
 	struct uffdio_api api = {UFFD_API, WRITE_TRACKING_FEATURES};
 
-	return ioctl(uffd, UFFDIO_API, &api) == 0 && ioctl(maps, PROCMAP_QUERY, &first) == 0;
-#else
-	return false;
-#endif
+	/* The memory stream supports no other page size. */
+	return getpagesize() == 4096 && ioctl(uffd, UFFDIO_API, &api) == 0 &&
+	       ioctl(maps, PROCMAP_QUERY, &first) == 0;
 }
 
 #endif

@@ -22,5 +22,9 @@ unsigned int deadlines_watch(void)
 	/* Without the tracepoint, the iterator still reports restart blocks. */
 	if (!loaded->links.note_deadline_fd)
 		deadlines__note_deadline__attach(loaded);
+#ifdef __aarch64__
+	if (!loaded->links.note_call_fd)
+		deadlines__note_call__attach(loaded);
+#endif
 	return bpf_prog_get_info_by_fd(loaded->progs.deadline_of.prog_fd, &info, &size) ? 0 : info.id;
 }

@@ -309,7 +309,7 @@ static int frame_ack(const char *data, size_t len)
 {
 	uint64_t have;
 
-	if (len != 9 || data[0] < 0 || data[0] > 2 || !to_stream(data[0]))
+	if (len != 9 || (unsigned char)data[0] > 2 || !to_stream(data[0]))
 		return -EPROTO;
 	memcpy(&have, data + 1, sizeof(have));
 	return relay_ack_offset(&io.chans[(int)data[0]], be64toh(have));
@@ -351,7 +351,7 @@ static int frame_signals(const char *data, size_t len)
 
 static int frame_closed(const char *data, size_t len)
 {
-	if (len != 1 || data[0] < 0 || data[0] > 2)
+	if (len != 1 || (unsigned char)data[0] > 2)
 		return -EPROTO;
 	io.chans[(int)data[0]].closed = true;
 	chan_clear(&io.chans[(int)data[0]]);

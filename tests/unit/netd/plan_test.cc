@@ -167,6 +167,23 @@ TEST(Choose, PrefersRoomToFewApplications)
 	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n2");
 }
 
+TEST(Choose, MigratesOnlyWithinAPlatform)
+{
+	Cluster c({4, 4, 4});
+
+	c.nodes[0].platform = c.nodes[2].platform = "amd64 with 4 KiB pages";
+	c.nodes[1].platform = "arm64 with 4 KiB pages";
+	c.add("a", 1, 2);
+	c.add("b", 1, 2);
+	c.add("hog", 3, 2.5);
+	EXPECT_EQ(c.choose("a", RULES_START), "n2");
+	EXPECT_EQ(c.choose("a", RULES_DRAIN), "n3");
+	EXPECT_EQ(c.choose("a", RULES_MIGRATE), "n3");
+	EXPECT_EQ(c.balance(), "");
+	c.nodes[2].closed = true;
+	EXPECT_NE(c.choose("a", RULES_DRAIN), "n2");
+}
+
 TEST(Choose, CountsApplicationsIfLoadsAreSimilar)
 {
 	Cluster c({2, 2, 2});

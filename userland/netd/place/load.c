@@ -15,6 +15,7 @@
 #include "child.h"
 #include "drain.h"
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/cpu.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/clock.h"
@@ -123,9 +124,9 @@ static json_t *read_node(json_t *names)
 		json_object_set_new(apps, json_string_value(name), read_usage(dir, app_memory(dir)));
 	}
 	json_object_update_new(
-		node, json_pack("{si sI so}", "cpus",
+		node, json_pack("{si sI so so}", "cpus",
 				sched_getaffinity(0, sizeof(set), set) ? 1 : CPU_COUNT_S(sizeof(set), set),
-				"memory_total", total, "apps", apps));
+				"memory_total", total, "platform", cpu_platform(), "apps", apps));
 	return node;
 }
 

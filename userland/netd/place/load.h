@@ -4,7 +4,8 @@
  * otherwise. CPU time and pressure are averages since the previous request, or over a new short interval if
  * that request is older than `window_ms`. The reply is a sample:
  *
- *   {"cpus", "memory_total", USAGE, "probes":{NAME:VALUE}, "probe_error"?, "draining", "apps":{APP:{USAGE}}}
+ *   {"cpus", "memory_total", "platform", USAGE, "probes":{NAME:VALUE}, "probe_error"?, "draining",
+ *    "apps":{APP:{USAGE}}}
  *
  * USAGE is "cpu" in CPUs, "memory" in bytes, and "cpu_pressure", "memory_pressure" and "io_pressure" as the
  * fraction of time in which some task was stalled.

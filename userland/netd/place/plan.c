@@ -188,6 +188,11 @@ static bool fits(const struct plan *p, const struct plan_app *app, const struct 
 	return plan_cpu_load(to, app->cpu) + PLAN_MARGIN <= p->cpu_high && memory_fits(p, app, to);
 }
 
+static bool platforms_differ(const struct plan_node *from, const struct plan_node *to)
+{
+	return from && from->platform && to->platform && strcmp(from->platform, to->platform) != 0;
+}
+
 const char *plan_refusal(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
 			 enum rules_occasion occasion)
 {
@@ -199,6 +204,8 @@ const char *plan_refusal(const struct plan *p, const struct plan_app *app, const
 		return "the node accepts no applications";
 	if (app->refused & bit_of(to))
 		return "the node has refused the application";
+	if (occasion != RULES_START && platforms_differ(app->node, to))
+		return "the node has another architecture, page size or kind of arm64 CPU";
 	if (to->sample != PLAN_SAMPLED && occasion == RULES_BALANCE)
 		return "the node's load is unknown";
 	if (overbooks(app, to) && occasion != RULES_DRAIN)

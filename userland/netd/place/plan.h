@@ -24,7 +24,8 @@ struct plan_node {
 	char name[64];
 	uint32_t number;
 	enum plan_sample sample;
-	bool closed; /* accepts no applications */
+	const char *platform; /* see cpu_platform(); NULL if it is unknown */
+	bool closed;	      /* accepts no applications */
 	unsigned int cpus, apps, reserved_cpus;
 	uint64_t memory_total, reserved_memory;
 	double cpu, memory; /* demand, including that of the applications */

@@ -7,6 +7,7 @@
 
 #include "child.h"
 #include "load.h"
+#include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
@@ -95,6 +96,7 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 	node->cpu = field_number(sample, "cpu");
 	node->memory = field_number(sample, "memory");
 	node->sample = node->cpus ? PLAN_SAMPLED : PLAN_SILENT;
+	node->platform = node->cpus ? field_string(sample, "platform") ?: CPU_PLATFORM_AMD64 : NULL;
 }
 
 static const char *why_held(struct netd *n, const char *name, const struct app_value *v)

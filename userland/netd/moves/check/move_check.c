@@ -43,6 +43,24 @@ void move_refuse(json_t *list, const char *path, const char *remedy, const char 
 
 /* ---- CPU ---- */
 
+static bool check_platform(json_t *refusals, json_t *wanted)
+{
+	json_t *own = cpu_platform();
+	const bool same = strcmp(cpu_platform_in(wanted), json_string_value(own)) == 0;
+	char reason[320];
+
+	snprintf(reason, sizeof(reason),
+		 "the application needs the platform \"%.120s\", but the target has \"%s\"",
+		 cpu_platform_in(wanted), json_string_value(own));
+	json_decref(own);
+	if (!same)
+		move_refuse(refusals, "",
+			    "choose a node with the same platform, or start the application again on the "
+			    "target node",
+			    reason);
+	return same;
+}
+
 static void check_cpu(json_t *refusals, json_t *wanted)
 {
 	json_t *have = json_object(), *own = cpu_features(), *flag;
@@ -153,7 +171,7 @@ static void check_work(uv_work_t *work)
 	const char *path;
 	json_t *file;
 
-	if (job->cpu)
+	if (job->cpu && check_platform(job->refusals, job->cpu))
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
 		job->there = move_program_locate(job->program, job->files, job->refusals, job->notes);

@@ -33,7 +33,11 @@
 #   BENCH_SUITES                        suite names; `make bench SUITE=x` runs tests/bench/x
 #   LINT                                additional targets of `make lint`
 
-O ?= build
+# With ARCH=arm64 on the command line, the programs are cross-compiled; see mk/cross.mk.
+ARCH := amd64
+$(if $(filter amd64 arm64,$(ARCH)),,$(error unknown architecture '$(ARCH)'; use ARCH=amd64 or ARCH=arm64))
+CROSS := $(if $(filter arm64,$(ARCH)),aarch64-linux-gnu-)
+O ?= build$(if $(CROSS),/$(ARCH))
 override O := $(patsubst %/,%,$(O))
 TREE ?= build/tree
 V ?= 0
@@ -68,7 +72,7 @@ RELEASES := $(if $(call selected,from-release released-node released-package rel
 # ---- Detect the environment: inside the tree, native Debian 13, or outside ----
 INSIDE := $(wildcard /.netssi-tree)
 ifeq ($(INSIDE),)
-ifeq ($(filter-out all install uninstall,$(GOALS)),)
+ifeq ($(CROSS)$(filter-out all install uninstall,$(GOALS)),)
 INSIDE := $(shell scripts/native ready 2>/dev/null && echo native)
 endif
 endif
@@ -95,7 +99,8 @@ help:
 	@echo
 	@echo 'V=1 shows commands and all test output; O=DIR sets the output directory; TESTS="a b" selects tests;'
 	@echo 'KDIR=DIR selects the kernel headers; W=error turns warnings into errors;'
-	@echo 'SYSTEM=bookworm|sid runs check-net with the bundle on Debian 12 or unstable'
+	@echo 'SYSTEM=bookworm|sid runs check-net with the bundle on Debian 12 or unstable;'
+	@echo 'ARCH=arm64 cross-compiles all, deb or bundle into build/arm64 (experimental; needs root)'
 
 deps:
 	@scripts/native install
@@ -140,9 +145,10 @@ $(O)/drmaa-python:
 
 else # ---- Inside the tree, or native: the build rules ----
 
-CC := gcc
+CC := $(CROSS)gcc
 CXX := g++
-AR := gcc-ar
+AR := $(CROSS)gcc-ar
+MULTIARCH := $(or $(CROSS:-=),$(shell gcc -print-multiarch))
 CLANG := clang
 BPFTOOL := $(firstword $(wildcard /usr/sbin/bpftool /sbin/bpftool) bpftool)
 
@@ -153,15 +159,16 @@ CPPFLAGS := $(INCLUDES) -D_GNU_SOURCE -MMD -MP
 CFLAGS := -O2 -g -std=gnu11 -fno-strict-aliasing $(WARN)
 # Debian's hardening flags, for installed programs. The unused-result warning is disabled because the code
 # ignores return values where they make no difference.
-HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat -Werror=format-security -Wno-unused-result
+HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection \
+	$(if $(CROSS),-mbranch-protection=standard,-fcf-protection) -Wformat -Werror=format-security -Wno-unused-result
 # Keep the build path out of the binaries so that builds are reproducible.
 ANYWHERE := -ffile-prefix-map=$(CURDIR)=.
 CXXFLAGS := -O1 -g -std=gnu++17 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 LDFLAGS := -g -Wl,-z,relro,-z,now
-BPF_CFLAGS := -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -Wall -Wno-missing-declarations \
+BPF_CFLAGS := -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_$(if $(CROSS),arm64,x86) -Wall -Wno-missing-declarations \
 	-Wno-address-of-packed-member $(if $(filter error,$(W)),-Werror) -MMD -MP \
-	$(INCLUDES) -Ibpf -I/usr/include/$(shell gcc -print-multiarch)
+	$(INCLUDES) -Ibpf -I/usr/include/$(MULTIARCH)
 # Use the headers of the running kernel if installed, otherwise the newest ones (the tree may run on any
 # host kernel).
 KDIR ?= $(or $(wildcard /lib/modules/$(shell uname -r)/build),$(shell ls -dv /lib/modules/*/build 2>/dev/null | tail -n 1))
@@ -267,6 +274,7 @@ $(O)/flags: ;
 
 -include packaging/build.mk bpf/build.mk userland/build.mk ckpt/build.mk kmod/build.mk docs/build.mk
 -include tests/unit/build.mk tests/fuzz/build.mk tests/full/build.mk tests/net/build.mk tests/vm/build.mk tests/bench/build.mk
+include $(if $(CROSS),mk/cross.mk)
 -include $(sort $(DEPFILES))
 
 all: $$(sort $$(ALL)) manifest

@@ -8,9 +8,9 @@ KMOD_KO := $(KMODS:%=$(O)/kmod/%.ko)
 ALL += $(KMOD_KO)
 LINT += kmod-lint
 
-# Unset O, V and W, which mean something else to Kbuild. $1 is the kernel's build directory and $2 is the
+# Unset ARCH, O, V and W, which mean something else to Kbuild. $1 is the kernel's build directory and $2 is the
 # modules' directory.
-kmod_make = env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -j$(JOBS) -C $1 M=$2 SSI_TOP=$(CURDIR) W=1 $(if $(filter 1,$(V)),V=1,-s) \
+kmod_make = env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u ARCH -u O -u V -u W make -j$(JOBS) -C $1 M=$2 SSI_TOP=$(CURDIR) W=1 $(if $(filter 1,$(V)),V=1,-s) \
 	$(if $(filter error,$(W)),KCFLAGS=-Werror)
 KMOD_MAKE = $(call kmod_make,$(KDIR),$(KMOD_DIR))
 kmod_links = find $1 -xtype l -delete 2>/dev/null; for f in $(KMOD_SRC); do mkdir -p $1/$$(dirname $${f\#kmod/}) && ln -sfn $(CURDIR)/$$f $1/$${f\#kmod/}; done
@@ -33,7 +33,7 @@ $(XT_DIP): $(call objs,pic,userland/xtables/libxt_DIP.c)
 	$(call say,LD,$@)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-z,defs -o $@ $< -lxtables
-INSTALL_OTHER += 0644:$(XT_DIP):$(shell pkg-config --variable=xtlibdir xtables)/libxt_DIP.so
+INSTALL_OTHER += 0644:$(XT_DIP):/usr/lib/$(MULTIARCH)/xtables/libxt_DIP.so
 
 # Build the modules for the kernel of check-debug and stage an installation with them.
 DEBUG := $(abspath $(O))/debug-kernel

@@ -15,8 +15,8 @@ INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packagi
 # `make deb`: packages the installed files, with the prefix /usr, into $(O)/deb.
 .PHONY: deb
 deb: all
-	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$$(gcc -print-multiarch) MANIFEST=$(O)/deb/manifest
-	$(Q)scripts/pack $(O)/deb
+	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$(MULTIARCH) MANIFEST=$(O)/deb/manifest
+	$(Q)scripts/pack $(O)/deb $(ARCH)
 include packaging/bundle/build.mk packaging/netboot/build.mk
 FULL_VM_TESTS += tests/vm/packages.sh
 FULL_TESTS += $(addprefix tests/full/,clone.sh lintian.sh)

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 #
 # Cluster helpers for test scripts, on top of tests/lib.sh. A script in tests/net gets its own cluster in
-# namespaces. If CLUSTER is set (tests/vm, the demo), the script uses those nodes instead.
+# namespaces. If CLUSTER is set (tests/vm, the demo), the script uses those nodes instead. With FORMED=1,
+# they already form a cluster with $VIP, which the script uses as it is.
 #
 #   cluster_up [N]          start n1..nN (default NODES or 3) and the client, not yet joined
 #   cluster_form [N]        join n1..nN into one cluster (init, token, join)
@@ -40,7 +41,7 @@ cluster_up()
 		export NETDIR=$TEST_O/net/$TEST_NAME O=$TEST_O
 		at_exit cluster_over
 		cluster up --nodes "${1:-${NODES:-3}}" --owner $$
-	else
+	elif [ -z "${FORMED-}" ]; then
 		cluster_fresh "${1:-${NODES:-3}}"
 	fi
 }
@@ -118,6 +119,7 @@ ask()
 cluster_form()
 {
 	local n=${1:-${NODES:-3}} i
+	[ -z "${FORMED-}" ] || return 0
 	on n1 netctl init ${BEARER:+--bearer "$BEARER"}
 	# The guests' netd does not inherit NETD_VERIFY; see tests/net/cluster.
 	[[ $CLUSTER != */vm/cluster || ${NETD_VERIFY-1} != 1 ]] || on n1 netctl set verify on >/dev/null
@@ -133,6 +135,7 @@ cluster_form()
 # lease and retry.
 expose()
 {
+	[ -z "${FORMED-}" ] || return 0
 	if [ "${SLOW:-1}" = 1 ]; then
 		on n1 netctl vip add $VIP/24
 		return
@@ -141,7 +144,7 @@ expose()
 	wait_for "$VIP is exposed" 20 on n1 netctl vip add $VIP/24
 }
 
-long_lease() { on n1 netctl set lease_ms 10000 >/dev/null; }
+long_lease() { [ -n "${FORMED-}" ] || on n1 netctl set lease_ms 10000 >/dev/null; }
 
 # The node is up before its data path has loaded, and a migration needs both.
 restart_netd()

@@ -7,15 +7,17 @@ cluster_up
 cluster_vip
 long_lease
 tmpdir
+targets=(n3 n1 n2 n3)
+[ "${NODES:-3}" != 2 ] || targets=(n1 n2)
 redis n2
 wait_for "an answer" 5 answers
 cli set kept value
 
 step "--dry-run checks the migration and leaves the server in place"
-on n1 netctl migrate redis-server n3 --dry-run
+on n1 netctl migrate redis-server "${targets[0]}" --dry-run
 assert_eq "$(get n1 "ports :6379" '.[0].node')" n2
 
-count_begin -i 10 -c 50 -s 30000
+count_begin -i "${COUNT_INTERVAL_MS:-10}" -c 50 -s 30000
 sent_again() { on client ss -Htin state established dst $VIP | sed -n 's|.* retrans:[0-9]*/\([0-9]*\).*|\1|p' | awk '{n += $1} END {print n + 0}'; }
 
 # Succeed if all threads of the programs $2 on node $1 use the normal scheduling class. Their priority stays
@@ -36,7 +38,7 @@ except OSError as e:
 }
 
 from=n2
-for to in n3 n1 n2 n3; do
+for to in "${targets[@]}"; do
 	step "migrate from $from to $to"
 	before=$(sent_again)
 	on n1 netctl migrate redis-server $to -j | tee "$TMP/move"
@@ -46,7 +48,7 @@ for to in n3 n1 n2 n3; do
 	elif full; then
 		assert_eq "$(sent_again)" "$before" "segments sent again"
 	fi
-	for n in n1 n2 n3; do
+	for n in $(seq -f n%g "${NODES:-3}"); do
 		wait_get $n "ports :6379" '.[0].node' $to
 	done
 	wait_get n1 apps '.[0] | "\(.app) \(.node) \(.state)"' "redis-server $to running"
@@ -68,12 +70,12 @@ done
 
 step "other programs still cannot bind the server's port"
 for address in 0.0.0.0 :: $VIP; do
-	assert_eq "$(share n3 $address)" EADDRINUSE "second listener on $address"
+	assert_eq "$(share $from $address)" EADDRINUSE "second listener on $address"
 done
 
 step "the clients saw only a pause"
 count_end
 
 step "migrating to the current node changes nothing"
-on n2 netctl migrate :6379 n3 | has unchanged
+on n2 netctl migrate :6379 $from | has unchanged
 wait_for "an answer" 5 answers

@@ -8,6 +8,7 @@ import ctypes, errno, fcntl, mmap, os, select, signal, socket, struct, sys, term
 
 libc = ctypes.CDLL(None, use_errno=True)
 HOUR = 3600
+NANOSLEEP, FUTEX = (35, 202) if os.uname().machine == "x86_64" else (101, 98)
 CASES = []
 
 
@@ -89,13 +90,13 @@ class Blocked(threading.Thread):
 
 def timed_calls(seconds, semaphore, epoll):
     """Start every call that has a timeout argument. Return the threads and their results at the timeout."""
-    word, events, ms = ctypes.c_int(0), ctypes.create_string_buffer(12), int(seconds * 1000)
+    word, events, ms = ctypes.c_int(0), ctypes.create_string_buffer(16), int(seconds * 1000)
     down, nothing = struct.pack("Hhh", 0, -1, 0), bytes(128)
     return [(Blocked("nanosleep", timespec(seconds), None), 0),
-            (Blocked("syscall", 35, timespec(seconds), None), 0),
+            (Blocked("syscall", NANOSLEEP, timespec(seconds), None), 0),
             (Blocked("clock_nanosleep", time.CLOCK_BOOTTIME, 0, timespec(seconds), None), 0),
             (Blocked("poll", None, 0, ms), 0),
-            (Blocked("syscall", 202, ctypes.byref(word), 0, 0, timespec(seconds)), -errno.ETIMEDOUT),
+            (Blocked("syscall", FUTEX, ctypes.byref(word), 0, 0, timespec(seconds)), -errno.ETIMEDOUT),
             (Blocked("epoll_wait", epoll.fileno(), events, 1, ms), 0),
             (Blocked("epoll_pwait2", epoll.fileno(), events, 1, timespec(seconds), None), 0),
             (Blocked("semtimedop", semaphore, down, 1, timespec(seconds)), -errno.EAGAIN),
@@ -114,7 +115,7 @@ def calls_stay_blocked():
     word = ctypes.c_int(0)
     threads = [thread for thread, _ in timed_calls(HOUR, semaphore, epoll)] + [
         Blocked("poll", None, 0, -1),
-        Blocked("syscall", 202, ctypes.byref(word), 9, 0, timespec(time.monotonic() + HOUR), None, -1),
+        Blocked("syscall", FUTEX, ctypes.byref(word), 9, 0, timespec(time.monotonic() + HOUR), None, -1),
         Blocked("epoll_wait", epoll.fileno(), buffer, 1, -1),
         Blocked("semop", semaphore, struct.pack("Hhh", 0, -1, 0), 1),
         Blocked("sigwaitinfo", bytes(128), None),
@@ -140,7 +141,7 @@ def calls_end_at_their_timeout():
 
 @case
 def time_already_waited_counts():
-    left, epoll, events = ctypes.create_string_buffer(16), select.epoll(), ctypes.create_string_buffer(12)
+    left, epoll, events = ctypes.create_string_buffer(16), select.epoll(), ctypes.create_string_buffer(16)
     sleeper = Blocked("nanosleep", timespec(HOUR), left)
     waiter = Blocked("epoll_wait", epoll.fileno(), events, 1, HOUR * 1000)
     time.sleep(0.3)

@@ -3,7 +3,7 @@
 #
 # Helpers for testing the Debian packages:
 #
-#   make_packages GOAL       run `make deb`, `make bundle` or `make bundle-root`
+#   make_packages ARG...     run `make deb`, `make bundle` or `make bundle-root`
 #   packages PACKAGE...      build the packages in $TEST_O/deb if needed and list them in $DEBS
 #   bare NAME [MORE...]      create $BARE, a minimal Debian 13 that exposes missing dependencies.
 #                            Its apt cache holds the dependencies of $DEBS and the packages MORE.
@@ -19,7 +19,7 @@ made_in=${O:-build}
 make_packages()
 {
 	env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL O="$made_in" flock "$TEST_O/deb.lock" "$TEST_TOP/scripts/tree" run --bind "$TEST_O" \
-		make -C "$TEST_TOP" --no-print-directory "$1"
+		make -C "$TEST_TOP" --no-print-directory "$@"
 }
 
 packages()

@@ -11,6 +11,7 @@ import array, ctypes, errno, fcntl, mmap, os, pty, resource, select, signal, soc
 socket.setdefaulttimeout(20)
 libc = ctypes.CDLL(None, use_errno=True)
 DIR = sys.argv[2] if len(sys.argv) > 2 else "/share"
+IOPRIO_SET, IOPRIO_GET = (251, 252) if os.uname().machine == "x86_64" else (30, 31)
 
 
 def call(name, *args):
@@ -237,13 +238,13 @@ def attributes():
         f.write("321")
     signal.signal(signal.SIGWINCH, signal.SIG_IGN)
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
-    libc.syscall(251, 1, 0, 2 << 13 | 5)  # ioprio_set
+    libc.syscall(IOPRIO_SET, 1, 0, 2 << 13 | 5)
 
     def all():
         d = ctypes.c_int()
         libc.prctl(2, ctypes.byref(d), 0, 0, 0)
         found = {"nice": os.nice(0), "cwd": os.getcwd(), "death": d.value, "slack": libc.prctl(30, 0, 0, 0, 0),
-                 "io": libc.syscall(252, 1, 0), "affinity": os.sched_getaffinity(0),
+                 "io": libc.syscall(IOPRIO_GET, 1, 0), "affinity": os.sched_getaffinity(0),
                  "dumpable": libc.prctl(3, 0, 0, 0, 0), "limits": [resource.getrlimit(i) for i in range(16)]}
         found["oom"] = open("/proc/self/oom_score_adj").read()
         for line in open("/proc/self/status"):

@@ -10,6 +10,8 @@
 . "${here:?}/support/cache.sh"
 
 CHANNELS=8
+QEMU=qemu-system-x86_64 CONSOLE=ttyS0 BOARD=(-M q35 -device vmgenid)
+[ "${SYSTEM-}" != arm64 ] || QEMU=qemu-system-aarch64 CONSOLE=ttyAMA0 BOARD=(-M "virt,gic-version=3")
 
 # initramfs VERSION [DIR]: prints the path of an initramfs with the modules of that kernel from DIR.
 initramfs()
@@ -52,6 +54,11 @@ measure_tsc() { "$O/bin/tsc-khz" >"$1"; }
 qemu_prepare()
 {
 	local version file
+	if [ "${SYSTEM-}" = arm64 ]; then
+		"$here/../../scripts/need-tools" "$O/qemu" qemu-system-arm
+		ROOT_IMAGE=$(image_of "$BASE") ACCEL=tcg KERNEL='' INITRAMFS='' TSC_KHZ=''
+		return
+	fi
 	KERNEL=$(echo /boot/vmlinuz-*)
 	version=${KERNEL#*-}
 	[ -z "$KERNEL_DIR" ] || version=built-in KERNEL=$KERNEL_DIR/bzImage
@@ -76,11 +83,15 @@ drive() { machine+=(-drive "file=$2,if=none,id=$1,format=raw,${3:-readonly=on}" 
 # Prints the QEMU options for the processor.
 processor()
 {
-	local lacks
+	local lacks sve
 	lacks=$(cat lacks)
 	# The emulator runs without 5-level paging, because KASAN sees an inconsistent memory layout while the
 	# kernel probes CPU features. It executes `rep movsb` byte by byte, so guests are faster without ERMS.
-	if [ "$ACCEL" = kvm ]; then
+	if [ "${SYSTEM-}" = arm64 ]; then
+		# The emulator's own algorithm for pointer authentication is faster than the standard one.
+		[ "$lacks" = ,-sve ] && sve=sve=off || sve=sve256=on
+		echo "-accel tcg,thread=multi,tb-size=256 -cpu max,pauth-impdef=on,$sve,sme=off,lpa2=off"
+	elif [ "$ACCEL" = kvm ]; then
 		echo "-accel kvm -cpu host$lacks"
 	elif [ "$INSTRUCTIONS" ]; then
 		echo "-accel tcg,thread=single,tb-size=256 -cpu max,la57=off$lacks -icount shift=0,sleep=$([ "$INSTRUCTIONS" = paced ] && echo on || echo off)"
@@ -104,9 +115,9 @@ describe_machine()
 	read -ra machine < <(processor)
 	variant=$role-$(digest <<<"${machine[*]} $memory $cpus $layer $STAGE")
 	images=("$kernel" "$initrd" "$ROOT_IMAGE")
-	machine+=(-nodefaults -no-user-config -display none -no-reboot -m "$memory" -smp "$cpus" -M q35 -rtc base=utc
+	machine+=(-nodefaults -no-user-config -display none -no-reboot -m "$memory" -smp "$cpus" "${BOARD[@]}" -rtc base=utc
 		-kernel "$kernel" -initrd "$initrd" -serial file:console.new -qmp "unix:qmp.sock,server=on,wait=off"
-		-device vmgenid -device virtio-rng-pci -device "virtio-serial-pci,max_ports=$((CHANNELS + 1))"
+		-device virtio-rng-pci -device "virtio-serial-pci,max_ports=$((CHANNELS + 1))"
 		-fsdev "local,id=share,path=share,security_model=none,multidevs=remap"
 		-device "virtio-9p-pci,fsdev=share,mount_tag=share"
 		-netdev "dgram,id=net0,local.type=unix,local.path=net.sock,remote.type=unix,remote.path=switch.sock"
@@ -125,7 +136,7 @@ describe_machine()
 kernel_options()
 {
 	echo "${TSC_KHZ:+tsc=reliable tsc_early_khz=$TSC_KHZ}" \
-		"console=ttyS0 loglevel=5 panic=-1 oops=panic net.ifnames=0 mitigations=off audit=0" \
+		"console=$CONSOLE loglevel=5 panic=-1 oops=panic net.ifnames=0 mitigations=off audit=0" \
 		"random.trust_cpu=on no_timer_check nmi_watchdog=0 watchdog_thresh=60 rcupdate.rcu_cpu_stall_timeout=120" \
 		"cryptomgr.notests systemd.unit=multi-user.target systemd.show_status=0 netssi.role=$*"
 }
@@ -138,7 +149,7 @@ save_template()
 	mkdir -p "$2/share"
 	cd "$2" || exit
 	truncate -s "$DISK_SIZE" disk stage
-	setsid qemu-system-x86_64 -name template "${machine[@]}" -append "$(kernel_options "$1")" &
+	setsid $QEMU -name template "${machine[@]}" -append "$(kernel_options "$1")" &
 	qemu=$!
 	trap 'kill -KILL $qemu; tail -n 30 console.new' EXIT
 	until "$VMEXEC" run . 2 true </dev/null 2>/dev/null; do kill -0 $qemu; done
@@ -161,7 +172,7 @@ template()
 	inputs=$({
 		echo "${machine[*]} $HOST_BOOT $TSC_KHZ $DISK_SIZE"
 		stat -c '%n %s %y' "${images[@]}"
-		qemu-system-x86_64 --version
+		$QEMU --version
 		cat "$here/support/qemu.sh"
 	} | digest)
 	cached "$variant" "$inputs" save_template "$1"
@@ -185,6 +196,6 @@ qemu()
 	fi
 	# In its own session, each guest gets as much CPU time as a node in namespaces (see autogroups in sched(7)).
 	# The emulator spends much time in a hash table on its heap, which huge pages make cheaper to reach.
-	GLIBC_TUNABLES=glibc.malloc.hugetlb=1 exec setsid qemu-system-x86_64 -name "$node" "${machine[@]}" -global "virtio-net-pci.mac=$(mac_of "$node")" \
+	GLIBC_TUNABLES=glibc.malloc.hugetlb=1 exec setsid $QEMU -name "$node" "${machine[@]}" -global "virtio-net-pci.mac=$(mac_of "$node")" \
 		-append "$(kernel_options "$role" "netssi.node=$node netssi.host=$(host_number "$node")" "$(cat options)")"
 }

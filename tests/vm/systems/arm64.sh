@@ -48,7 +48,7 @@ registers()
 	wait_for "the program" 5 logged 0
 	intact
 	step "a migration with pre-copy"
-	on n1 netctl migrate held n2 -j | tee /dev/stderr | jq -e '.[0].memory_stream_bytes > 0'
+	on n1 netctl migrate held n2 -j | tee -a /dev/stderr | jq -e '.[0].memory_stream_bytes > 0'
 	intact
 	step "a dump after which the program continues"
 	on n2 netctl checkpoint held /var/tmp/held --leave-running

@@ -124,6 +124,9 @@ static bool is_installed(struct module_look *m, const char *release)
 	query_module(m, "modinfo -F filename", file, sizeof(file));
 	if (file[0] && !access(file, F_OK))
 		return true;
+#ifdef __aarch64__
+	return refuse(m, "use an amd64 node", "the module is not available for arm64");
+#endif
 	if (strverscmp(release, OLDEST_KERNEL) < 0)
 		return refuse(m, "boot a newer kernel", "the module needs Linux " OLDEST_KERNEL " or later");
 	if (!was_built(m))

@@ -59,6 +59,8 @@ static int patch_core(int dir, const char *name, pid_t tid, struct tasks *saved)
 	    was->value[ATTR_CAP_EFFECTIVE] == TASK_UNKNOWN)
 		return err;
 	creds = with_sets(old_creds, was, &len);
+	if (len == (size_t)(old_creds.end - old_creds.at) && !memcmp(creds, old_creds.at, len))
+		return 0; /* readdir() may list a replaced image again */
 	thread = must(criu_replace_field(old_thread, THREAD_CREDS, creds, len, &len));
 	whole = must(criu_replace_field(core, CORE_THREAD, thread, len, &len));
 	return criu_image_replace_only(dir, name, CRIU_IMAGE_CORE, whole, len);

@@ -200,6 +200,14 @@ int peer_plan_prepare(const char *, pid_t, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
+int ckpt_page_counts_patch(const char *)
+{
+	return 0;
+}
+int ckpt_capabilities_patch(const char *)
+{
+	return 0;
+}
 void ckpt_polls_patch(const char *)
 {
 }

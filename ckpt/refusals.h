@@ -55,7 +55,7 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   =@THEX         an abstract socket of type T with the name HEX: {"name": printable name}
  *   ADDRESS        an IP address that a socket is bound to: {}
  *   :ADDRESS:PORT  a loopback UDP service: {"taker": the program that serves it here}
- *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/interface.h
+ *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/net/interface.h
  *   ^PATH          the executable of a process: {}
  *   ~NAME          a user who must have the same UID: {"uid"}
  *   !SYSCTL        a limit of the kernel: {"least"}

@@ -39,8 +39,8 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/pid_mark.h"
-#include "userland/lib/kernel/unix_name.h"
-#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/kernel/net/unix_name.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/image/root.h"
 
 /* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */

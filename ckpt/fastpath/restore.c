@@ -21,7 +21,7 @@
 #include "ckpt/fastpath/lender.h"
 #include "ckpt/processes.h"
 #include "ckpt/sockets/tcp_repair.h"
-#include "userland/lib/kernel/conns.h"
+#include "userland/lib/kernel/net/conns.h"
 
 #define THREADS_MAX 3  /* more would contend for the lock of the port */
 #define BATCH	    64 /* connections that a thread takes at a time */

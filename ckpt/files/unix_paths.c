@@ -22,7 +22,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/safe_path.h"
-#include "userland/lib/kernel/unix_name.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/image/root.h"
 
 #define ASIDE ".netssi-left"

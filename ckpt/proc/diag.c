@@ -7,7 +7,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 
 /*
  * The kernel sizes its connection hash table by the amount of memory, and walking it takes about a

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 /*
  * Calls cb with a struct inet_diag_msg for each IPv4 and IPv6 socket of `protocol` (IPPROTO_TCP or

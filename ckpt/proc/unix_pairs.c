@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/util/grow.h"
 
 struct unix_pair {

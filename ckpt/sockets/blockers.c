@@ -11,7 +11,7 @@
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
-#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fd_path.h"

@@ -19,8 +19,8 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/conns.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/conns.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/grow.h"
 
 #define TASKS_MAX 480 /* per request, limited by GENL_MESSAGE_MAX */

@@ -20,7 +20,7 @@
 
 #include "ckpt/sockets/socket_checks.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/interface.h"
+#include "userland/lib/kernel/net/interface.h"
 #include "userland/lib/util/json_fields.h"
 
 #define GROUPS_FILE "groups"

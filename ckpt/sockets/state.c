@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 
 #include "ckpt/sockets/state_int.h"
-#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
 
 static const char *file_in(const char *dir, char path[PATH_MAX])

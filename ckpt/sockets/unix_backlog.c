@@ -14,7 +14,7 @@
 #include "ckpt/sockets/peer_identity.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
-#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/loaders/accept_queue.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"

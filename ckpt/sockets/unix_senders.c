@@ -12,7 +12,7 @@
 
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
-#include "userland/lib/kernel/unix_peer.h"
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 

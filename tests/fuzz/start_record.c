@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

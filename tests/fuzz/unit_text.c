@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/app/settings.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/unit/syntax.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

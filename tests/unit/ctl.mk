@@ -3,4 +3,4 @@ $(call gtest,jsonline_test,tests/unit/jsonline_test.cc,$(O)/asan/ssi.a -lmnl -lj
 $(call gtest,ctl_server_test,tests/unit/netd/ctl_server_test.cc,$(O)/asan/ctl.a $(O)/asan/ssi.a -luv -ljansson)
 $(call gtest,ctl_netctl_test,tests/unit/netd/ctl_netctl_test.cc,$(O)/asan/netctl.a $(O)/asan/ssi.a $(NETCTL_LIBS))
 $(call gtest,typed_test,tests/unit/typed_test.cc userland/netd/conf.c,$(O)/asan/ssi.a -lmnl -ljansson)
-$(call gtest,operate_test,tests/unit/netd/operate_test.cc userland/run/app/health_spec.c,$(O)/asan/netctl.a $(O)/asan/ssi.a $(NETCTL_LIBS))
+$(call gtest,operate_test,tests/unit/netd/operate_test.cc userland/run/app/options/health_spec.c,$(O)/asan/netctl.a $(O)/asan/ssi.a $(NETCTL_LIBS))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/app/opts.c userland/run/base/env_file.c \
-	userland/run/app/health_spec.c userland/run/app/settings.c userland/run/image/options.c \
-	userland/run/image/podman_options.c userland/run/app/volume_option.c,-ljansson)
+$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/app/options/opts.c userland/run/base/env_file.c \
+	userland/run/app/options/health_spec.c userland/run/app/options/settings.c userland/run/image/options.c \
+	userland/run/image/podman_options.c userland/run/app/options/volume_option.c,-ljansson)
 $(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
 $(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
 	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \
@@ -15,9 +15,9 @@ $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/
 	ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
-$(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/move_steps.c \
+$(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/source/move_steps.c \
 	userland/netd/apps/steps.c userland/netd/host/later.c userland/netd/ctl/answer.c,-ljansson -luv)
-$(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/moves/move_converge.c,)
+$(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/moves/source/move_converge.c,)
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c userland/netd/host/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc ckpt/memory/reserved.c \

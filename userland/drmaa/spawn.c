@@ -181,7 +181,7 @@ static int add_arguments(const struct spawn *s, json_t *words)
 	return err;
 }
 
-/* The job keeps the last value of each variable (run/app/start_record.h). */
+/* The job keeps the last value of each variable (run/app/start/start_record.h). */
 static void add_environment(const struct spawn *s, json_t *words)
 {
 	for (char **variable = environ; variable && *variable; variable++)

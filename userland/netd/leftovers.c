@@ -28,7 +28,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/lib/kernel/ipsec.h"
+#include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/lib/proto/away_ports.h"
 #include "userland/lib/proto/fence_record.h"

@@ -21,7 +21,7 @@
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/command.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 
 #define SESSIONS   4	/* SPACE_WORKERS leaves room for these */
 #define GONE_TRIES 1000 /* of 1 ms each */

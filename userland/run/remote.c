@@ -16,7 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 #include "userland/run/requests.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/enter.h"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-run_srcs := $(filter-out userland/run/init/% userland/run/tmpwatch.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c)))
+run_srcs := $(filter-out userland/run/init/% userland/run/tmpwatch.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c userland/run/app/*/*.c)))
 $(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lssl -lcrypto -lsystemd -lmnl -lbpf -lelf -lz)
 INSTALL_BIN += $(O)/bin/ssi-run
 

@@ -16,7 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
-#include "userland/run/app/volume_option.h"
+#include "userland/run/app/options/volume_option.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
 #define DEFAULT_PATH	"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

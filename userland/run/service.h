@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_SERVICE_H
 #define SSI_RUN_SERVICE_H
 
-#include "userland/run/app/opts.h"
+#include "userland/run/app/options/opts.h"
 
 /* Like opts_parse(), but also accepts the two command lines that read a definition. */
 enum opts_result service_parse(struct run_opts *o, int argc, char **argv);

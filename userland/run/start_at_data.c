@@ -2,7 +2,7 @@
 /*
  * Starts an application on the node that has the current copy of its --data directories.
  *
- * The application's first process starts here and waits (app/data_gate.h). It is then migrated to that node,
+ * The application's first process starts here and waits (app/start/data_gate.h). It is then migrated to that node,
  * where it continues. The supervisor stays here and relays stdio, signals and the exit status, as after any
  * migration. While that node is down the application waits, so a service comes back when its data does, or
  * when the operator returns to an old copy.
@@ -20,7 +20,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/app/data_gate.h"
+#include "userland/run/app/start/data_gate.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/base/worker.h"

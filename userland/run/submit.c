@@ -17,7 +17,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/print.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"

@@ -2,7 +2,7 @@
 /*
  * ssi-streams relays local connections whose other end is now on another node. netd starts it on demand. It
  * outlives netd and exits after a long idle period. It runs a non-blocking event loop. Only system calls
- * on pipes run in other threads (unix/pipe_job.h).
+ * on pipes run in other threads (unix/pipe/pipe_job.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,18 +28,18 @@
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/loopback/datagrams.h"
 #include "userland/streams/loopback/away_apps.h"
-#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/loopback/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/names.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/unix/pipe_job.h"
+#include "userland/streams/unix/pipe/pipe_job.h"
 #include "userland/streams/unix/search.h"
 #include "userland/streams/loopback/port_ask.h"
 #include "userland/streams/loopback/tunnel.h"
-#include "userland/streams/unix/unix_datagrams.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/loopback/upkeep.h"
 
 /* long, because a migration starts ssi-streams before pre-copy and needs it afterwards */

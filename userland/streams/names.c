@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "ckpt/external/home_names.h"
-#include "userland/lib/kernel/unix_sockets.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/streams/unix/announce.h"

@@ -20,7 +20,7 @@
 #include "userland/streams/loopback/datagram_moves.h"
 #include "userland/streams/loopback/away_apps.h"
 #include "userland/streams/unix/handover.h"
-#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/loopback/link.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/listing.h"
@@ -30,7 +30,7 @@
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/server.h"
 #include "userland/streams/supervisor.h"
-#include "userland/streams/unix/unix_datagrams.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/wire.h"
 
 #define FDS	 2

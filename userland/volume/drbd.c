@@ -6,7 +6,7 @@
 #include <linux/genetlink.h>
 #include <sys/param.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "volume.h"
 
 enum command {

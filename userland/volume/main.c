@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/appfiles/data_users.h"
-#include "userland/lib/kernel/ipsec.h"
+#include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/util/version.h"
 #include "volume.h"
 

@@ -10,7 +10,7 @@
 
 extern "C" {
 #include "userland/lib/util/log.h"
-#include "userland/run/app/opts.h"
+#include "userland/run/app/options/opts.h"
 }
 
 static std::vector<std::string> kept;

@@ -12,7 +12,7 @@
 
 extern "C" {
 #include "userland/netd/moves/move_memory.h"
-#include "userland/netd/moves/move_source.h"
+#include "userland/netd/moves/source/move_source.h"
 }
 
 namespace {

@@ -10,7 +10,7 @@
 
 extern "C" {
 #include "userland/lib/util/print.h"
-#include "userland/run/app/health_spec.h"
+#include "userland/run/app/options/health_spec.h"
 #include "userland/tools/top_view.h"
 #include "userland/tools/words.h"
 }

@@ -15,7 +15,7 @@
 
 extern "C" {
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 
 void endpoint_due(struct endpoint *)
 {

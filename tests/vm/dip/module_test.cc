@@ -21,10 +21,10 @@
 #include <thread>
 
 #include "tests/vm/dip/rig.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 #include "userland/netd/host/bpf/dip_bpf_int.h"
 extern "C" {
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 }
 
 using namespace dip_rig;

@@ -15,7 +15,7 @@
 #include <thread>
 
 #include "tests/vm/dip/rig.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 using namespace dip_rig;
 

@@ -7,7 +7,7 @@
 
 #include "ssi/dynstream.h"
 #include "tests/vm/same/same.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 
 static struct genl *module;
 

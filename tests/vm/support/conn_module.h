@@ -13,7 +13,7 @@
 extern "C" {
 #include "ssi/conn.h"
 #include "ssi/core.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 }
 
 static inline int count_cb(const nlmsghdr *nlh, void *arg)

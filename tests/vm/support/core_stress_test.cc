@@ -27,7 +27,7 @@
 
 extern "C" {
 #include "ssi/core.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 }
 
 using Clock = std::chrono::steady_clock;

@@ -26,7 +26,7 @@
 
 extern "C" {
 #include "ssi/core.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 }
 
 struct Port {

@@ -17,7 +17,7 @@
 
 #include "loopback.skel.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/lo_settings.h"
+#include "userland/lib/kernel/net/lo_settings.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/loopback_accept.h"
 #include "userland/lib/loaders/unix_access.h"

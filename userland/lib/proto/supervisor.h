@@ -25,7 +25,7 @@
  *   submission  identifies a start from another node; see run/remote.h
  *   home       home node
  *   hostname   only with --hostname: the application's host name
- *   settings   only if there are any: the options of run/app/settings.h
+ *   settings   only if there are any: the options of run/app/options/settings.h
  *   unit_limits  in the same format, the limits of the unit that ran ssi-run. A node that cannot enforce
  *              these still takes the application.
  *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
@@ -56,7 +56,7 @@
  *   memory_stream  the `memory-recv` request
  *   permits    "permit" in resume
  *   program    "program" in recv and load, "external" in ready and dump, and "both"
- *   record     the images contain the start record (run/app/start_record.h); the `weight` and
+ *   record     the images contain the start record (run/app/start/start_record.h); the `weight` and
  *              `refuse` requests
  *   rounds     the `round` request
  *   share      the `share` request, and the related fields of round, thaw and seal

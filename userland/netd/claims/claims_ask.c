@@ -15,7 +15,7 @@
 
 #include <ssi/core.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/member/member.h"

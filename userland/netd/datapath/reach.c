@@ -16,7 +16,7 @@
 #include <ssi/dip_reasons.h>
 
 #include "datapath_int.h"
-#include "userland/lib/kernel/tcx.h"
+#include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front_hooks.h"

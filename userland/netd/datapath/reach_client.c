@@ -21,7 +21,7 @@
 
 #include "datapath_int.h"
 #include "reach.h"
-#include "userland/lib/kernel/tcx.h"
+#include "userland/lib/kernel/net/tcx.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/host/vips_frame.h"
 

@@ -15,7 +15,7 @@
 
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 #define IN_USE "/proc/sys/net/netfilter/nf_conntrack_count"
 

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/kernel/nft.h"
+#include "userland/lib/kernel/net/nft.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/paths.h"
 

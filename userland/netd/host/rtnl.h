@@ -84,7 +84,7 @@ int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr);
 
 struct nlmsghdr;
 typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);
-/* Send an arbitrary request or dump; see nl_talk() and nl_dump() in lib/kernel/nl.h. */
+/* Send an arbitrary request or dump; see nl_talk() and nl_dump() in lib/kernel/net/nl.h. */
 int rtnl_talk(struct rtnl *r, struct nlmsghdr *nlh, rtnl_fn *cb, void *arg);
 int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), rtnl_fn *cb, void *arg);
 

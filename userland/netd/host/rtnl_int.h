@@ -7,7 +7,7 @@
 #include <linux/rtnetlink.h>
 
 #include "rtnl.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 struct rtnl {
 	struct nl *nl;

@@ -17,11 +17,11 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/open_fds.h"
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 struct sockdiag {
 	struct nl *nl;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/kernel/conns.h"
+#include "userland/lib/kernel/net/conns.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/netd.h"
 

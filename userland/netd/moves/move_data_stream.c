@@ -2,7 +2,7 @@
 #include "move_data_stream.h"
 
 #include "move_memory.h"
-#include "move_source.h"
+#include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 

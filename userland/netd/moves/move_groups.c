@@ -2,7 +2,7 @@
 /* Checks that an application's multicast memberships can be restored on the target. */
 #include "move_groups.h"
 
-#include "userland/lib/kernel/interface.h"
+#include "userland/lib/kernel/net/interface.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "move_source.h"
+#include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "bpf/loopback/loopback_call.h"
-#include "move_source.h"
+#include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"

@@ -12,7 +12,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/data/data.h"
-#include "move_progress.h"
+#include "userland/netd/moves/source/move_progress.h"
 #include "userland/netd/apps/freeze_cmd.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/underway.h"

@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/kernel/nft.h"
+#include "userland/lib/kernel/net/nft.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 

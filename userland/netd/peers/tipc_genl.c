@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 
 /* Send one request. `fill`, if not NULL, adds the attributes. */
 static int tipc_request(uint8_t cmd, void (*fill)(struct nlmsghdr *nlh, const void *arg), const void *arg,

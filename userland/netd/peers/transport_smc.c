@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "transport.h"
-#include "userland/lib/kernel/genl.h"
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/genl.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/util/cleanup.h"
 
 #define PREFIX_LEN    (sizeof(TRANSPORT_SMC_PREFIX) - 1)

@@ -13,7 +13,7 @@
 
 #include <ssi/dip.h>
 
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 #define CHAINS_MAX 64
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 
 static const struct {
 	const char *word, *help;

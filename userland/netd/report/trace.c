@@ -16,7 +16,7 @@
 
 #include <ssi/dip_steer.h>
 
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/un.h>
 
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/proto/local_services.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/json_fields.h"

@@ -8,7 +8,7 @@
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
-#include "userland/lib/kernel/ipsec.h"
+#include "userland/lib/kernel/net/ipsec.h"
 #include "userland/netd/peers/transport.h"
 #include "volumes_int.h"
 

@@ -2,7 +2,7 @@
 /* Collects the facts about this node's copies, and begins the steps that the rules demand. */
 #include <sys/stat.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/netd/host/beat.h"
 #include "volumes_int.h"
 

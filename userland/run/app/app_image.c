@@ -19,7 +19,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "ckpt/root/app_volume.h"

@@ -19,7 +19,7 @@
 #include "userland/lib/util/installed.h"
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 
 #define MAX_GROUPS 1024
 

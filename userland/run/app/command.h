@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_COMMAND_H
 #define SSI_RUN_COMMAND_H
 
-#include "userland/run/app/opts.h"
+#include "userland/run/app/options/opts.h"
 
 /*
  * Executes `cmd` with the application's root, user, environment and directory, so that it cannot be used to

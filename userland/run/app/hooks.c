@@ -12,7 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/command.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 
 #define OUTPUT_MAX (16 << 10)
 

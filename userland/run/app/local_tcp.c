@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 

@@ -13,7 +13,7 @@
 
 #include "userland/lib/proto/supervisor.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/app/opts.h"
+#include "userland/run/app/options/opts.h"
 #include "userland/run/base/namespaces.h"
 #include "userland/run/base/paths.h"
 

@@ -16,7 +16,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/app/volume_option.h"
+#include "userland/run/app/options/volume_option.h"
 
 /*
  * A checkpoint in a data directory would contain itself, and its restore would replace it. `path` need not

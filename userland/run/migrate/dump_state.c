@@ -19,13 +19,13 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/run/app/data_gate.h"
+#include "userland/run/app/start/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
-#include "userland/run/app/health.h"
+#include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle.h"
-#include "userland/run/app/start_record.h"
+#include "userland/run/app/start/start_record.h"
 #include "userland/run/stdio/relay.h"
 
 /* ---- During CRIU's dump ---- */

@@ -19,7 +19,7 @@
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/data_gate.h"
+#include "userland/run/app/start/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/home.h"
 #include "userland/run/base/logfile.h"

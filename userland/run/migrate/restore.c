@@ -25,7 +25,7 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/proto/streams.h"
-#include "userland/run/app/data_gate.h"
+#include "userland/run/app/start/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/app/home.h"

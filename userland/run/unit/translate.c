@@ -11,7 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/app/settings.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/base/cgroup_limits.h"
 #include "userland/lib/util/packaged.h"
 #include "userland/run/unit/properties.h"

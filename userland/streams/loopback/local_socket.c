@@ -10,8 +10,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "userland/lib/kernel/nl.h"
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/nl.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 
 #define LOOPBACK   1   /* ifindex of lo in every network namespace */
 #define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */

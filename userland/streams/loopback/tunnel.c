@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "userland/lib/kernel/ipsec.h"
+#include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/streams/loopback/link.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * In-kernel IPsec tunnels (lib/kernel/ipsec.h) that let packets to other nodes bypass ssi-streams. Each
+ * In-kernel IPsec tunnels (lib/kernel/net/ipsec.h) that let packets to other nodes bypass ssi-streams. Each
  * tunnel takes its keys from the link to that node and lasts as long as the link. Tunnels are probed
  * periodically; if one does not work, traffic silently uses the link.
  */

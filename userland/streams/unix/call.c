@@ -18,12 +18,12 @@
 #include "userland/lib/proto/app_scope.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/unix_peer.h"
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/unix/as_user.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/identity.h"
-#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
 #define POLL_MS	  10  /* polling interval; there is no event for accept() */

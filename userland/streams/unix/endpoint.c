@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "userland/streams/unix/dgram_unconnected.h"
-#include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/server.h"
 #include "userland/streams/protocol/messages.h"
 

@@ -20,10 +20,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/as_user.h"
 #include "userland/streams/protocol/caller.h"
-#include "userland/streams/unix/endpoint_pipe.h"
-#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/protocol/messages.h"
-#include "userland/streams/unix/unix_datagrams.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/unix/unix_io.h"
 
 #define CHUNK	   (64 << 10)

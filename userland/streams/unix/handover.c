@@ -16,7 +16,7 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
-#include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "ckpt/external/listener_make.h"
-#include "userland/lib/kernel/unix_path.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/streams/unix/announce.h"
@@ -23,8 +23,8 @@
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/dgram_senders.h"
-#include "userland/streams/unix/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/dgram_senders.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
 #define REMOUNT_MS 1000 /* time for a supervisor to mount a proxy socket again */

@@ -14,7 +14,7 @@
 
 #include "userland/lib/util/log.h"
 #include "userland/streams/unix/carrier.h"
-#include "userland/streams/unix/endpoint_pipe.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 
 #define BUSY_TURNS   16 /* busy: this many passes, or BUSY_BYTES, within CHECK_MS */
 #define BUSY_BYTES   (32 << 10)

@@ -14,7 +14,7 @@
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/unix_peer.h"
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"

@@ -26,15 +26,15 @@
 #include <sys/socket.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/sock_diag.h"
+#include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/run_parts.h"
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/kernel/write_tracking.h"
-#include "userland/lib/kernel/tcx.h"
+#include "userland/lib/kernel/net/tcx.h"
 #include "userland/tools/conf_value.h"
 #include "userland/tools/core_module.h"
 #include "userland/lib/proto/fastpath_probe.h"

@@ -24,7 +24,7 @@
 #include <ssi/dip.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/kernel/lsm.h"
 
 #include "claim_hooks.skel.h"

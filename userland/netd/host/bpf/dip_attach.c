@@ -14,7 +14,7 @@
 #include <bpf/libbpf.h>
 
 #include "dip_bpf_int.h"
-#include "userland/lib/kernel/tcx.h"
+#include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/clsact.h"
 

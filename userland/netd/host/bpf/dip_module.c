@@ -12,8 +12,8 @@
 
 #include "dip_bpf_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/genl.h"
-#include "userland/lib/kernel/nl.h"
+#include "userland/lib/kernel/net/genl.h"
+#include "userland/lib/kernel/net/nl.h"
 
 #define TRACES_BYTES (2 << 20) /* holds a few thousand traces between two reads */
 

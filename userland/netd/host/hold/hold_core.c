@@ -16,7 +16,7 @@
 #include <ssi/core.h>
 
 #include "userland/netd/host/rtnl.h"
-#include "userland/lib/kernel/genl.h"
+#include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 
 struct core {

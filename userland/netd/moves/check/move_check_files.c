@@ -27,7 +27,7 @@
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/lib/proto/streams.h"
-#include "userland/lib/kernel/unix_name.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/running_fds.h"
 
 #define OWN_DIRECTORY                                                                                        \

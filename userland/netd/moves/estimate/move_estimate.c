@@ -7,8 +7,8 @@
 #include "node_speed.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_converge.h"
-#include "userland/netd/moves/move_source.h"
+#include "userland/netd/moves/source/move_converge.h"
+#include "userland/netd/moves/source/move_source.h"
 
 #define CONVERGED_BYTES (2 << 20) /* assumed result of a pre-copy that has not run yet */
 

@@ -2,7 +2,7 @@
 /* Migration steps that transfer the application's executables and libraries; see move_program.h. */
 #include <errno.h>
 
-#include "userland/netd/moves/move_source.h"
+#include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/volumes/volumes.h"
 

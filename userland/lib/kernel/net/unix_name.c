@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/kernel/net/unix_name.h"
+
+#include <errno.h>
+#include <linux/net.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "userland/lib/util/cleanup.h"
+
+/*
+ * connect() on a datagram socket sends nothing. With a datagram peer it only records the address in our
+ * socket, and with a stream peer it fails with EPROTOTYPE.
+ */
+bool unix_name_taken(int above, const char *last)
+{
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	if (snprintf(sa.sun_path, sizeof(sa.sun_path), "/proc/self/fd/%d/%s", above, last) >=
+	    (int)sizeof(sa.sun_path))
+		return true; /* such a long name is unlikely to be bindable */
+	return fd < 0 || connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 ||
+	       (errno != ECONNREFUSED && errno != ENOENT);
+}
+
+/* /proc/net/unix shows each NUL byte as "@". */
+static bool is_listed_as(const char *listed, const char *name, size_t len)
+{
+	if (*listed++ != '@')
+		return false;
+	for (size_t i = 0; i < len; i++)
+		if (listed[i] != (name[i] ?: '@'))
+			return false;
+	return !listed[len];
+}
+
+/*
+ * Reads /proc/net/unix, because the owner would notice a connect(), and a bind() could make another
+ * process's bind() fail. Connected sockets are skipped, because they only inherit the listener's name.
+ */
+bool unix_abstract_taken(int type, const char *name, size_t len)
+{
+	unsigned int its_type, state;
+	char line[512];
+	bool taken = false;
+	int at;
+	FILE *f = fopen("/proc/thread-self/net/unix", "re");
+
+	while (f && !taken && fgets(line, sizeof(line), f)) {
+		line[strcspn(line, "\n")] = '\0';
+		at = 0;
+		if (sscanf(line, "%*s %*s %*s %*s %x %x %*u%n", &its_type, &state, &at) == 2 && line[at] &&
+		    its_type == (unsigned int)type && (type == SOCK_DGRAM || state != SS_CONNECTED))
+			taken = is_listed_as(line + at + 1, name, len);
+	}
+	if (f)
+		fclose(f);
+	return taken;
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/kernel/net/unix_sockets.h"
+
+#include "userland/lib/kernel/net/sock_diag.h"
+
+struct visit {
+	unix_socket_fn *fn;
+	void *arg;
+};
+
+static void read_attribute(const struct nlattr *a, struct unix_socket *s)
+{
+	size_t len = mnl_attr_get_payload_len(a);
+	const void *value = mnl_attr_get_payload(a);
+	int type = mnl_attr_get_type(a);
+
+	if (type == UNIX_DIAG_NAME && len < sizeof(s->name)) {
+		memcpy(s->name, value, len);
+		s->name_len = len;
+	} else if (type == UNIX_DIAG_PEER) {
+		s->peer = mnl_attr_get_u32(a);
+	} else if (type == UNIX_DIAG_RQLEN) {
+		s->backlog = ((const struct unix_diag_rqlen *)value)->udiag_wqueue;
+	}
+}
+
+static int visit_socket(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	struct unix_socket s = {.inode = m->udiag_ino, .type = m->udiag_type};
+	const struct visit *v = arg;
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(*m))
+	{
+		read_attribute(a, &s);
+	}
+	v->fn(v->arg, &s);
+	return MNL_CB_OK;
+}
+
+int unix_sockets_each(uint32_t states, unix_socket_fn *fn, void *arg)
+{
+	const struct unix_diag_req body = {
+		.udiag_states = states, .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_PEER | UDIAG_SHOW_RQLEN};
+	struct sock_diag_request request;
+	struct visit v = {fn, arg};
+	struct nl *nl = NULL;
+	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
+
+	err = err ?: nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), visit_socket, &v);
+	nl_close(nl);
+	return err;
+}

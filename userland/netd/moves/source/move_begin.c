@@ -1,0 +1,604 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Migration steps before the freeze: check for blockers, write the migration record, and do everything
+ * that can be done while the application runs. move_steps.c lists the order.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
+#include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/moves/move_groups.h"
+#include "userland/netd/moves/move_split.h"
+#include "userland/netd/moves/move_memory.h"
+#include "move_source.h"
+#include "userland/netd/moves/check/move_placement.h"
+#include "userland/netd/apps/constraints.h"
+#include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/moves/check/move_image.h"
+
+/* ---- check for blockers on the source ---- */
+
+static bool check_source(void *arg)
+{
+	struct move_source *s = arg;
+
+	return steps_supervisor(&s->steps,
+				json_pack("{ss sb sb so*}", "op", "check", "notes", 1, "streams",
+					  move_localhost_relays(s), "target_sockets",
+					  move_localhost_datagrams(s)),
+				MOVE_CHECK_MS);
+}
+
+static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
+{
+	json_array_append_new(s->refusals, json_pack("{s:o s:i s:s s:i s:o}", "reason", reason, "fd", -1,
+						     "path", "", "pid", 0, "remedy", remedy));
+}
+
+/* An application that is waiting for its --data directories may migrate only to the node that has them. */
+static void check_data(struct move_source *s)
+{
+	const char *node = supervisor_status(move_source_supervisor(s))->data_node;
+
+	if (!*node)
+		data_check_target(s->netd, s->app, supervisor_hello(move_source_supervisor(s)),
+				  move_source_target(s), s->refusals);
+	else if (member_find(s->netd->member, node) != s->dst)
+		add_local_refusal(s,
+				  json_sprintf("the application has not started yet: it is waiting for %s, "
+					       "which has its --data "
+					       "directories",
+					       node),
+				  json_string("bring that node up, or stop the application"));
+}
+
+/* Check that the application's ports can be put on hold. The batch is only built, not submitted. */
+static void check_ports(struct move_source *s)
+{
+	struct netd *n = s->netd;
+	bool udp = false;
+	uint16_t pinned = claims_pinned(n->claims, s->app, &udp);
+	struct kddm_batch *b;
+	char why[256] = "";
+	int err;
+
+	if (pinned) {
+		add_local_refusal(s,
+				  json_sprintf("the application listens on port %u, which is pinned to %s",
+					       pinned, member_self_name(n->member)),
+				  json_sprintf("run `netctl port del :%u%s` first", pinned,
+					       udp ? "/udp" : ""));
+		return;
+	}
+	if (claims_has_reuseport_prog(n->claims, s->app, why, sizeof(why))) {
+		add_local_refusal(s, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
+		return;
+	}
+	b = kddm_batch_new(n->kddm, true);
+	err = b ? move_ports_hold(b, n, s->app, s->dst) : -ENOMEM;
+	if (!err)
+		err = claims_outgoing_hold(n->claims, b, s->app, s->dst, why, sizeof(why));
+	if (b)
+		kddm_batch_free(b);
+	if (err == -E2BIG)
+		add_local_refusal(s,
+				  json_string("the application uses more listening and source ports than can "
+					      "be migrated at once"),
+				  json_string("try again when it has fewer connections"));
+	else if (err == -EADDRINUSE)
+		add_local_refusal(
+			s, json_string(why),
+			json_string("stop the program that uses the port, or close the connection"));
+}
+
+static bool on_source_checked(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+	json_t *refusals = json_object_get(answer, "refusals");
+
+	s->checked = json_incref(answer);
+	move_omit_init(json_object_get(answer, "files"));
+	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
+	s->memory = (uint64_t)field_int(answer, "memory");
+	s->notices = field_int(answer, "notices") > 0;
+	s->tracks = field_true(answer, "tracks");
+	check_data(s);
+	check_ports(s);
+	return true;
+}
+
+const struct step source_check_here = {
+	.begin = check_source,
+	.done = on_source_checked,
+	.what = "cannot inspect the application",
+};
+
+/* ---- check for blockers on the target ---- */
+
+/*
+ * Send the supervisor's hello and the application's requirements. This is a dry run, so the target creates
+ * nothing yet.
+ */
+static bool check_target(void *arg)
+{
+	struct move_source *s = arg;
+	json_t *request = json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id,
+				    "dry_run", 1, "desc", supervisor_hello(move_source_supervisor(s)), "cpu",
+				    json_object_get(s->checked, "cpu"), "files",
+				    json_object_get(s->checked, "files"));
+
+	json_object_set_new(request, "program", move_program_list(s->program));
+	json_object_set_new(request, "from_home",
+			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
+	return steps_peer(&s->steps, s->dst, "move-prepare", request,
+			  MOVE_PEER_MS + move_program_locate_ms(s->program));
+}
+
+/*
+ * Add a blocker reported by the target, prefixed with its name. It has no PID or fd, since those refer to
+ * this node.
+ */
+static void add_target_refusal(struct move_source *s, json_t *reason, json_t *path, json_t *remedy)
+{
+	char text[512];
+
+	snprintf(text, sizeof(text), "%s: %s", move_source_target(s), json_string_value(reason) ?: "?");
+	json_array_append_new(s->refusals,
+			      json_pack("{s:s s:i s:s s:i s:s}", "reason", text, "fd", -1, "path",
+					json_string_value(path) ?: "", "pid", 0, "remedy",
+					json_string_value(remedy)
+						?: "see `journalctl -u netd` on the target node"));
+}
+
+/* If the target rejects the request outright, record that as one more blocker. */
+static enum step_failure on_target_check_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	if (status < 0)
+		return STEP_FAILS;
+	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
+	return STEP_CONTINUES;
+}
+
+static json_t *dry_run_answer(struct move_source *s)
+{
+	json_t *answer = json_pack("{s:s s:s s:b s:O s:O*}", "app", s->app, "node", move_source_target(s),
+				   "dry_run", 1, "refusals", s->refusals, "notes",
+				   json_object_get(s->checked, "notes"));
+
+	json_object_set_new(answer, "program", move_program_show(s->program));
+	json_array_append_new(json_object_get(answer, "notes"),
+			      move_program_note(s->program, move_source_target(s)));
+	if (s->streams)
+		move_split_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
+	if (json_array_size(json_object_get(s->checked, "parted"))) /* the balancer does not split them */
+		json_object_set_new(
+			answer, "local_connections",
+			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
+	move_conns_show(&s->conns, answer);
+	move_estimate_show(s, answer);
+	return answer;
+}
+
+static bool on_target_checked(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+	json_t *lost, *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "refusals"), i, r)
+	{
+		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
+				   json_object_get(r, "remedy"));
+	}
+	move_image_check_release(s->refusals, supervisor_hello(move_source_supervisor(s)), answer,
+				 move_source_target(s));
+	move_check_add_notes(s->checked, answer);
+	move_localhost_note(s, json_object_get(s->checked, "notes"));
+	move_placement_check(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
+			     json_object_get(answer, "online"));
+	if (field_true(answer, "streams"))
+		/* true even if the list is still empty */
+		s->streams = json_object_get(s->checked, "parted");
+	else
+		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
+	move_data_stream_choose(s, answer);
+	move_program_answered(s->program, json_object_get(answer, "program"));
+	lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
+	if (lost)
+		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
+				   json_object_get(lost, "remedy"));
+	json_decref(lost);
+	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
+	move_memory_choose(s, answer);
+	move_estimate_begin(s, json_object_get(answer, "speed"));
+	json_array_append_new(s->refusals, move_estimate_check(s));
+	if (json_array_size(s->refusals))
+		move_retry_refused(s);
+	if (s->how == MOVE_DRY_RUN)
+		move_source_end(s, dry_run_answer(s));
+	else if (json_array_size(s->refusals))
+		move_source_end(s, move_check_error(s->refusals, FOR_MIGRATION));
+	else if (!move_source_has_name(s))
+		move_source_end(s, answer_error("`netctl apps` shows its current node",
+						"the application exited in the meantime"));
+	return !move_source_over(s);
+}
+
+const struct step source_check_there = {
+	.begin = check_target,
+	.done = on_target_checked,
+	.failed = on_target_check_failed,
+};
+
+/* ---- write the migration record ---- */
+
+static bool record(void *arg)
+{
+	struct move_source *s = arg;
+	struct netd *n = s->netd;
+	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
+	struct move_value m = {
+		.id = s->id,
+		.src = (uint16_t)member_self(n->member),
+		.dst = (uint16_t)s->dst,
+		.step = MOVE_PREPARED,
+		.since_ms = datapath_unix_ms(),
+	};
+	int err = b ? 0 : -ENOMEM;
+
+	if (!err)
+		err = kddm_grab(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m), KDDM_ABSENT, m.src);
+	if (!err)
+		err = move_app_state(b, n, s->app, m.src, APP_MOVING, 0);
+	if (!err)
+		err = data_expect_migration(b, n, s->app, supervisor_hello(move_source_supervisor(s)),
+					    move_source_target(s));
+	s->data_busy = err == -EAGAIN;
+	return steps_submit(&s->steps, b, err);
+}
+
+static bool recorded(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+	json_t *refusal = constraints_refuse_move(s->netd, s->app, s->dst, s->steps.entry);
+	bool allowed = !refusal;
+
+	move_source_set_state(s, SOURCE_MOVES);
+	if (refusal) /* a member of its --apart group claimed the target first */
+		move_source_fail(s, "%s", answer_why(0, refusal));
+	json_decref(refusal);
+	return allowed;
+}
+
+static enum step_failure on_record_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	/* -ESTALE: a node has recorded a task in the meantime; see apps/data/data_settle.c */
+	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES && move_source_has_name(s))
+		return STEP_AGAIN;
+	if (s->data_busy)
+		snprintf(s->why, sizeof(s->why), DATA_NOT_READY);
+	if (status == -EEXIST)
+		snprintf(s->why, sizeof(s->why), "the application is already being migrated");
+	return STEP_FAILS;
+}
+
+const struct step source_record = {
+	.begin = record,
+	.done = recorded,
+	.failed = on_record_failed,
+	.what = "cannot record the migration",
+	.again_ms = DATA_AGAIN_MS,
+};
+
+/* ---- start a supervisor on the target ---- */
+
+static bool prepare(void *arg)
+{
+	struct move_source *s = arg;
+	json_t *request = json_pack("{ss sI sb sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 0,
+				    "desc", supervisor_hello(move_source_supervisor(s)));
+
+	json_object_set_new(request, "program", move_program_names(s->program));
+	json_object_set_new(request, "streams", json_boolean(s->streams));
+	return steps_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
+}
+
+/* Use only features that both supervisors support, since either may be older than netd. */
+static bool prepared(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+
+	/* an application that keeps opening ports probably forks too; see move_retry.c */
+	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
+	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);
+	return true;
+}
+
+const struct step source_prepare = {.begin = prepare, .done = prepared};
+
+/* ---- pre-copy ---- */
+
+/*
+ * True if pre-copy would be worthwhile but the kernel cannot track dirty pages. All memory is then sent
+ * during the freeze.
+ */
+static bool is_untracked(const struct move_source *s)
+{
+	return !s->tracks && !s->memory_stream && move_converge(s->memory, NULL, 0) == ENOUGH_NOT;
+}
+
+/* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
+static bool rounds(void *arg)
+{
+	struct move_source *s = arg;
+	const struct supervisor_status *here = supervisor_status(move_source_supervisor(s));
+	bool data = here->data && !*here->data_node;
+
+	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
+	if (s->memory_stream)
+		return move_steps_rounds(s, 0, data && !s->data.used);
+	if (is_untracked(s))
+		s->sent.end = "untracked";
+	else if (!s->tracks && !data)
+		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
+	if (!s->tracks && !data)
+		return false;
+	return move_steps_rounds(s, s->tracks ? s->memory : 0, data && !s->data.used);
+}
+
+static bool rounds_done(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+
+	if (is_untracked(s))
+		s->sent.end = "untracked";
+	return true;
+}
+
+static enum step_failure on_rounds_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	if (s->sent.momentary)
+		s->again = AGAIN_MOMENTARY;
+	return STEP_FAILS;
+}
+
+const struct step source_rounds = {
+	.begin = rounds,
+	.done = rounds_done,
+	.failed = on_rounds_failed,
+	.what = "pre-copy failed",
+};
+
+/* Estimate the freeze again, now that the result of pre-copy and the path of the connections are known. */
+static bool check_limit(void *arg)
+{
+	struct move_source *s = arg;
+	json_t *blocker = move_estimate_check(s), *error;
+
+	if (!blocker)
+		return false;
+	json_array_append(s->refusals, blocker); /* for its remedy */
+	error = answer_error(NULL, "%s", field_string(blocker, "reason"));
+	steps_answer(&s->steps, 0, NULL, error);
+	json_decref(error);
+	json_decref(blocker);
+	return true;
+}
+
+const struct step source_limit = {.begin = check_limit, .what = "refused by --max-pause"};
+
+/* ---- notify the application's processes ---- */
+
+/*
+ * This runs as late as possible but before the hold, so that the processes can still use the network while
+ * they prepare.
+ */
+static bool notice(void *arg)
+{
+	struct move_source *s = arg;
+	unsigned int ms;
+	json_t *request;
+
+	if (!s->notices)
+		return false;
+	request = move_notice_request(s->netd, "moving", s->dst, &ms);
+	return steps_supervisor(&s->steps, request, ms);
+}
+
+static bool on_notice_reply(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+
+	s->notice_ms = field_int(answer, "ms");
+	return true;
+}
+
+/* A missing reply does not abort the migration. */
+static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	loss_report(s->app, "check the program if it must prepare for a migration",
+		    "cannot notify the application of the migration: %s", answer_why(status, error));
+	return STEP_CONTINUES;
+}
+
+const struct step source_notice = {
+	.begin = notice,
+	.done = on_notice_reply,
+	.failed = on_notice_failed,
+};
+
+/* ---- start CRIU on both nodes ---- */
+
+/*
+ * Timeout handler. Aborts the migration like a cancel. The supervisor must thaw the application but may
+ * itself be stopped, so send it SIGCONT.
+ */
+static void on_pause_timeout(void *arg, const char *why)
+{
+	struct move_source *s = arg;
+	struct supervisor *k = move_source_supervisor(s);
+
+	if (k)
+		supervisor_signal(k, SIGCONT);
+	move_source_fail(s, "%s", why);
+}
+
+/* Start CRIU, which waits just before the freeze. The pause timeout applies from this step on. */
+static bool ready(void *arg)
+{
+	struct move_source *s = arg;
+	char images[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
+
+	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
+	s->pause = freeze_watch_begin(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
+	freeze_watch_until(s->pause, 0, "CRIU is ready");
+	return steps_supervisor(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
+}
+
+static bool on_criu_ready(void *arg, json_t *answer)
+{
+	struct move_source *s = arg;
+
+	s->alone = field_true(answer, "alone");
+	s->pipes = json_incref(json_object_get(answer, "pipes"));
+	return true;
+}
+
+const struct step source_ready = {
+	.begin = ready,
+	.done = on_criu_ready,
+	.failed = move_retry_supervisor_failed,
+	.what = "cannot prepare the dump",
+};
+
+static bool stream(void *arg)
+{
+	struct move_source *s = arg;
+
+	return move_steps_stream(s, "move-image", move_source_restore_terms(s, s->pipes, true));
+}
+
+const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
+
+/*
+ * Opening the stream makes the target prepare its restore. A busy target can need seconds for that, which
+ * should not become freeze.
+ */
+static bool await(void *arg)
+{
+	struct move_source *s = arg;
+
+	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
+	return steps_peer(&s->steps, s->dst, "move-await",
+			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
+}
+
+/* After a timeout, the rest of the preparation lengthens the freeze by an unknown amount. */
+static enum step_failure on_await_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	if (status != -ETIMEDOUT)
+		return STEP_FAILS;
+	if (!s->max_pause_ms)
+		return STEP_CONTINUES;
+	snprintf(s->why, sizeof(s->why),
+		 "refused by --max-pause: %s is not ready after %d s; try again when it is less busy",
+		 move_source_target(s), MOVE_AWAIT_MS / 1000);
+	return STEP_FAILS;
+}
+
+const struct step source_await = {.begin = await, .failed = on_await_failed};
+
+/* ---- entry points ---- */
+
+/* Tells a drain that the refusal is temporary and does not depend on the target. */
+static json_t *busy_error(const char *remedy, const char *reason)
+{
+	json_t *error = answer_error(remedy, "%s", reason);
+
+	json_object_set_new(error, "busy", json_true());
+	return error;
+}
+
+/* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
+static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
+{
+	uint32_t self = member_self(n->member);
+	const struct move_source *other = move_source_find(n, app);
+	struct claims_conflict rival;
+	struct app_value v;
+
+	if (!objects_app(&n->sets, app, &v, NULL) || v.node != self)
+		return answer_error("`netctl apps` shows its current node",
+				    "the application is no longer running on this node");
+	if (dst == self)
+		return answer_error("`netctl nodes` lists the other nodes",
+				    "the application is already running on %s", member_name(n->member, dst));
+	if (!member_alive(n->member, dst))
+		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
+				    member_name(n->member, dst));
+	if (other && other->how == MOVE_DRY_RUN)
+		return busy_error("try again in a moment", "a dry run is examining the application");
+	if (other || kddm_find(n->sets.moves, app, strlen(app)))
+		return busy_error("`netctl moves` shows the progress",
+				  "the application is already being migrated");
+	if (claims_group_conflict(n->claims, app, dst, &rival))
+		return answer_error(
+			"choose a node that does not serve the port, or stop one of the two backends",
+			"%s already serves port %u on %s", rival.name, rival.port,
+			member_name(n->member, dst));
+	if (v.state != APP_RUNNING)
+		return answer_error("try again when it is running", "the application is still starting");
+	if (v.flags & APP_FROZEN)
+		return answer_error("run `netctl thaw` first", "the application is frozen");
+	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
+		return busy_error("wait for the checkpoint to finish",
+				  "the application is being checkpointed");
+	return constraints_refuse_move(n, app, dst, 0);
+}
+
+void move_source_start(struct netd *n, const char *app, const struct move_order *order,
+		       struct peer_call *call)
+{
+	json_t *refused = refuse_start(n, app, order->dst);
+	uint64_t id = (uv_hrtime() << 10 | member_self(n->member)) & INT64_MAX;
+	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
+
+	if (move_retry_is_momentary(refused) && move_retry_schedule(n, app, *order, call)) {
+		json_decref(refused);
+		return;
+	}
+	if (!s) {
+		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
+		return;
+	}
+	s->how = order->how;
+	s->max_pause_ms = order->max_pause_ms;
+	s->bandwidth = order->bandwidth;
+	s->bulk.pace = pace_new(order->bandwidth);
+	s->retries = order->retries;
+	s->until_ns = order->until_ns;
+	s->conns.avoided = order->avoids_module;
+	s->call = call;
+	if (s->how != MOVE_DRY_RUN)
+		underway_begin(&s->underway, UNDERWAY_MOVE, s->app);
+	move_steps_run(s);
+	move_source_unref(s);
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Lifetime and helpers of the source-side migration object. The steps are in move_steps.c and completion is
+ * in move_outcome.c.
+ */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/moves/move_fastpath.h"
+#include "move_source.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/ctl/losses.h"
+#include "userland/netd/member/member.h"
+
+#define DISK_SLOWER 5 /* factor by which a disk is slower than memory */
+
+struct move_source *move_source_find(struct netd *n, const char *app)
+{
+	for (struct move_source *s = n->moves->sources; s; s = s->next)
+		if (strcmp(s->app, app) == 0 && s->state != SOURCE_ENDED)
+			return s;
+	return NULL;
+}
+
+struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst)
+{
+	struct move_source *s = calloc(1, sizeof(*s));
+	struct app_value v;
+
+	if (!s)
+		return NULL;
+	s->netd = n;
+	s->id = id;
+	s->dst = dst;
+	s->stream = s->queued = -1;
+	s->pending = 1;
+	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
+	if (objects_app(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
+		s->since_ms = v.since_ms;
+	snprintf(s->app, sizeof(s->app), "%s", app);
+	s->next = n->moves->sources;
+	n->moves->sources = s;
+	return s;
+}
+
+void move_source_unref(struct move_source *s)
+{
+	struct move_source **p = &s->netd->moves->sources;
+	struct netd *n = s->netd;
+	char app[APP_NAME_MAX];
+
+	if (--s->pending || s->state != SOURCE_ENDED)
+		return;
+	while (*p != s)
+		p = &(*p)->next;
+	*p = s->next;
+	strcpy(app, s->app);
+	close_fd(&s->stream);
+	pace_unref(s->bulk.pace);
+	close_fd(&s->queued);
+	json_decref(s->checked);
+	move_localhost_free(&s->localhost);
+	move_program_free(s->program);
+	json_decref(s->refusals);
+	json_decref(s->pipes);
+	json_decref(s->dumped);
+	json_decref(s->resumed);
+	free(s);
+	move_source_orphan(n, app);
+}
+
+void move_source_set_state(struct move_source *s, enum source_state state)
+{
+	assert(source_transition_valid(s->state, state));
+	s->state = state;
+}
+
+bool move_source_over(const struct move_source *s)
+{
+	return s->state > SOURCE_MOVES;
+}
+
+void move_source_end(struct move_source *s, json_t *answer)
+{
+	freeze_watch_end(&s->pause);
+	pace_lift(s->bulk.pace);
+	if (s->call && s->how != MOVE_DRY_RUN)
+		losses_end(s->app, answer);
+	if (s->call)
+		peer_call_answer(s->call, answer);
+	else
+		json_decref(answer);
+	s->call = NULL;
+	move_cancel_answer(s);
+	underway_end(&s->underway);
+	move_source_set_state(s, SOURCE_ENDED);
+}
+
+struct supervisor *move_source_supervisor(struct move_source *s)
+{
+	return supervisors_find(apps_supervisors(s->netd->apps), s->app);
+}
+
+const char *move_source_target(const struct move_source *s)
+{
+	return member_name(s->netd->member, s->dst);
+}
+
+bool move_source_has_name(struct move_source *s)
+{
+	struct app_value v;
+
+	return objects_app(&s->netd->sets, s->app, &v, NULL) && v.node == member_self(s->netd->member) &&
+	       v.since_ms == s->since_ms;
+}
+
+uint64_t move_source_reads(struct move_source *s)
+{
+	return supervisor_status(move_source_supervisor(s))->data && !s->data.used
+		       ? s->sent.bytes * DISK_SLOWER
+		       : 0;
+}
+
+json_t *move_source_images(struct move_source *s, const char *op)
+{
+	json_t *request = move_image_request(op, s->app);
+
+	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
+	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
+	json_object_set_new(request, "data_stream", json_boolean(s->data.used));
+	json_object_set_new(request, "queues", json_boolean(s->queues));
+	json_object_set_new(request, "able", json_true());
+	json_object_set_new(request, "alone", json_boolean(s->alone));
+	json_object_set_new(request, "streams", json_boolean(s->streams));
+	json_object_set_new(request, "pending", json_boolean(s->localhost.pending));
+	json_object_set_new(request, "to", json_string(move_source_target(s)));
+	json_object_set_new(request, "rounds", json_integer(s->sent.image_rounds));
+	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
+	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
+	json_object_set_new(request, "external", move_program_external(s->program));
+	return request;
+}
+
+/* Only release 0.2 reads "memory". */
+json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead)
+{
+	return json_pack("{ss sI sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id,
+			 "group", (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone",
+			 s->alone, "memory", (json_int_t)s->memory, "pipes", pipes, "sockets",
+			 move_fastpath_sockets(s->checked), "executed",
+			 json_object_get(s->checked, "executed"));
+}
+
+void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
+{
+	struct supervisor *k = move_source_supervisor(s);
+
+	s->pending++;
+	if (k) {
+		supervisor_call(k, request, -1, ms, done, s);
+		return;
+	}
+	json_decref(request);
+	done(s, -ENOTCONN, NULL, NULL);
+}
+
+void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done)
+{
+	const int op = err;
+	struct kddm_result failed = {.status = err, .n_ops = 1, .op = &op};
+
+	s->pending++;
+	if (err < 0) {
+		if (b)
+			kddm_batch_free(b);
+		done(s, &failed);
+		return;
+	}
+	kddm_submit(b, done, s);
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The steps of a migration on the source, in order. After the last step, the migration record determines
+ * the outcome; see move_outcome.c.
+ */
+#include "userland/netd/moves/move_fastpath.h"
+#include "userland/netd/moves/move_memory.h"
+#include "move_source.h"
+#include "userland/lib/util/cleanup.h"
+
+static bool agree_on_fastpath(void *arg)
+{
+	struct move_source *s = arg;
+
+	return move_fastpath_agree(&s->steps, s->checked, s->dst);
+}
+
+static const struct step source_fastpath = {.begin = agree_on_fastpath};
+
+static const struct step *const steps[] = {
+	/* move_localhost.c: compare the localhost of the nodes. */
+	&source_localhost_target,
+	&source_localhost_source,
+	&source_localhost_home,
+	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
+	&source_check_here, /* the supervisor inspects the processes */
+	&source_localhost_open,
+	&source_volume_check, /* the target has a copy of the volume, or room for one (move_volume.c) */
+	&source_program,      /* list executables and libraries (move_program.h) */
+	&source_check_there,  /* the target checks the requirements (move_prepare.c) */
+	/* From here on a record exists, and rolling back requires an abort. */
+	&source_record,	   /* write the record with step PREPARED */
+	&source_volume,	   /* wait until that copy is current */
+	&source_bulk,	   /* select the network for the streams (move_bulk.h) */
+	&source_files_way, /* open a stream for program files that the target lacks */
+	&source_files,	   /* send those files */
+	&source_streams_there,
+	&source_streams_here,  /* start ssi-streams */
+	&source_prepare,       /* the target provides a supervisor that waits for images */
+	&source_fastpath,      /* with many connections: both nodes agree to the fast path */
+	&source_memory_stream, /* with large mappings: start CRIU on the target (move_memory.h) */
+	&source_memory_track,  /* start the tracker */
+	&source_data_stream,   /* open the stream of the data directories (move_data_stream.h) */
+	&source_data_send,     /* start to track their changes */
+	&source_rounds,	       /* pre-copy most of the memory and data (move_rounds.c) */
+	&source_data_follow,   /* keep sending the changes of the data until the freeze */
+	&source_limit,	       /* enforce --max-pause with what is known now */
+	&source_notice,	       /* notify the processes so that they can prepare */
+	&source_ready,	       /* start CRIU on the source */
+	&source_stream,	       /* open the image stream, which starts CRIU on the target */
+	&source_await,	       /* wait until the target's CRIU is ready */
+	/* move_freeze.c: the freeze. */
+	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
+	&source_hold,	      /* put the ports on hold in one log entry */
+	&source_held,	      /* the target starts queuing their packets, then this node does */
+	&source_dump,	      /* freeze and dump */
+	&source_pin_flows, /* pin recently closed connections to this node */
+	&source_send,	   /* the target restores (move_target.c): IMAGE_COMPLETE, FLIPPED */
+	NULL,
+};
+
+/* True if a record update or a cancel ended the migration while a reply was pending. */
+static bool migration_is_over(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (!move_source_over(s))
+		return false;
+	move_source_undo(s);
+	return true;
+}
+
+static void on_step_failed(void *arg, const char *what, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	move_source_fail(s, "%s: %s", what ?: move_source_target(s), answer_why(status, error));
+}
+
+static void release(void *arg)
+{
+	move_source_unref(arg);
+}
+
+void move_steps_run(struct move_source *s)
+{
+	static const struct steps_sequence way = {
+		.steps = steps,
+		.fail = on_step_failed,
+		.over = migration_is_over,
+		.release = release,
+	};
+
+	s->pending++;
+	s->steps = (struct steps){.netd = s->netd, .app = s->app, .arg = s};
+	steps_run(&s->steps, &way);
+}
+
+/* ---- migration-specific step requests ---- */
+
+static void stream_opened(void *arg, int status, int fd)
+{
+	struct move_source *s = arg;
+	_close_ int stream = fd;
+
+	if (status == 0 && !move_source_over(s))
+		s->stream = take_fd(stream);
+	steps_answer(&s->steps, status, NULL, NULL);
+}
+
+bool move_steps_stream(struct move_source *s, const char *name, json_t *hello)
+{
+	move_bulk_open(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
+	json_decref(hello);
+	return true;
+}
+
+static void rounds_done(void *arg, const struct move_sent *sent, const char *error)
+{
+	struct move_source *s = arg;
+	json_t *why = error ? answer_error(NULL, "%s", error) : NULL;
+
+	s->sent = *sent;
+	steps_answer(&s->steps, 0, NULL, why);
+	json_decref(why);
+}
+
+bool move_steps_rounds(struct move_source *s, uint64_t memory, bool archives)
+{
+	move_rounds_run(s, memory, archives, rounds_done);
+	return true;
+}

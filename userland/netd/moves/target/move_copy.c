@@ -1,0 +1,404 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The restored copy on the target. It is resumed once the migration record shows that this node owns the
+ * application. If it dies first, or does not resume within the pause timeout, the source takes the
+ * application back, provided that the copy has certainly never run; see move_copy_create_token().
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/netd/moves/move_images.h"
+#include "move_target.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/apps/data/data.h"
+#include "userland/netd/ctl/losses.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/host/hold/hold.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/volumes/volumes.h"
+
+#define RETURN_STEP_MS 100
+
+/* ---- resume token ---- */
+
+struct resume_token {
+	char path[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 32];
+};
+
+static struct resume_token token_named(const struct move_target *t, const char *name)
+{
+	struct resume_token p;
+
+	snprintf(p.path, sizeof(p.path), MOVE_IMAGE_DIR "/.%s.%s.%llx", name, t->app,
+		 (unsigned long long)t->id);
+	return p;
+}
+
+static struct resume_token token_of(const struct move_target *t)
+{
+	return token_named(t, "run");
+}
+
+/*
+ * Path of the token after it was withdrawn. A restarted netd can tell from this file that the copy never
+ * ran.
+ */
+static struct resume_token token_withdrawn(const struct move_target *t)
+{
+	return token_named(t, "undone");
+}
+
+void move_copy_create_token(struct move_target *t)
+{
+	struct resume_token p = token_of(t);
+	_close_ int fd = -1;
+
+	if (!supervisor_status(move_target_supervisor(t))->permits)
+		return;
+	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (fd < 0)
+		log_warn("%s: %s", p.path, strerror(errno));
+}
+
+void move_copy_forget(struct move_target *t)
+{
+	unlink(token_of(t).path);
+	unlink(token_withdrawn(t).path);
+}
+
+static bool copy_has_token(const struct move_target *t)
+{
+	return access(token_of(t).path, F_OK) == 0;
+}
+
+/*
+ * Withdraw the resume token. Returns true if the copy has never run and never will, or false if it may have
+ * run.
+ */
+static bool withdraw_token(struct move_target *t)
+{
+	if (t->state == TARGET_HAS_TOKEN && (rename(token_of(t).path, token_withdrawn(t).path) == 0 ||
+					     access(token_withdrawn(t).path, F_OK) == 0))
+		move_target_set_state(t, TARGET_SUSPENDED);
+	return t->state < TARGET_HAS_TOKEN;
+}
+
+/* ---- discarding the copy ---- */
+
+/*
+ * Poll until the source has taken the application back, or has failed, in which case the application is
+ * lost. Until then this node keeps queuing packets for its ports.
+ */
+static void poll_returned(void *arg)
+{
+	struct move_target *t = arg;
+	struct netd *n = t->netd;
+	struct app_value v;
+	struct move_value m;
+	bool stands = n->moves && objects_move(&n->sets, t->app, &m, NULL) && m.id == t->id;
+
+	if (stands && (m.step != MOVE_FLIPPED || member_alive(n->member, t->src))) {
+		later_call(n->loop, RETURN_STEP_MS, poll_returned, t);
+		return;
+	}
+	if (!n->moves)
+		return; /* netd is shutting down */
+	if (stands)
+		move_record_remove(n, t->app);
+	if (objects_app(&n->sets, t->app, &v, NULL) && v.node == member_self(n->member) &&
+	    v.since_ms == t->since_ms) {
+		apps_release(n, t->app);
+		apps_lost(n, t->app, t->src); /* notify the original supervisor if it is on this node */
+	}
+	move_target_end(t, NULL);
+	move_target_unref(t);
+}
+
+static json_t *returned_answer(const struct move_target *t)
+{
+	json_t *answer = answer_error(NULL, "%s", t->why);
+
+	json_object_set_new(answer, "returned", json_true());
+	return answer;
+}
+
+/*
+ * If the copy died before it ran and the switchover is pending or committed, return the application to the
+ * source. Returns true in that case.
+ */
+static bool return_to_source(struct move_target *t)
+{
+	struct app_value v = {};
+	struct move_value m;
+
+	if (t->state != TARGET_UNDOES || !member_alive(t->netd->member, t->src) ||
+	    !objects_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED)
+		return false;
+	objects_app(&t->netd->sets, t->app, &v, NULL);
+	t->since_ms = v.since_ms;
+	move_target_set_state(t, TARGET_RETURNED);
+	if (t->restore) /* otherwise the source will ask again */
+		move_target_answer(t, returned_answer(t));
+	later_call(t->netd->loop, RETURN_STEP_MS, poll_returned, t);
+	return true;
+}
+
+static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (status == -ETIMEDOUT) /* the supervisor is hung too */
+		app_cgroup_kill(t->app);
+	datapath_sweep(t->netd->datapath, t->app);
+	if (return_to_source(t))
+		return;
+	if (t->step == MOVE_FLIPPED) { /* this was the last copy, so the application is lost */
+		move_record_remove(t->netd, t->app);
+		apps_release(t->netd, t->app);
+	}
+	move_target_end(t, answer_error(NULL, "%s", t->why));
+	move_target_unref(t);
+}
+
+void move_copy_discard(struct move_target *t)
+{
+	if (!target_is_active(t->state))
+		return;
+	move_target_set_state(t, target_abandon_state(t->state));
+	move_target_ask(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
+}
+
+void move_copy_fail(struct move_target *t, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (!target_is_active(t->state))
+		return;
+	va_start(ap, fmt);
+	vsnprintf(t->why, sizeof(t->why), fmt, ap);
+	va_end(ap);
+	withdraw_token(t);
+	log_err("migration of %s from %s: %s", t->app, member_name(t->netd->member, t->src), t->why);
+	move_copy_discard(t);
+}
+
+/* ---- resuming the copy ---- */
+
+static void copy_publish_pid(struct move_target *t)
+{
+	struct netd *n = t->netd;
+	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
+
+	if (b && move_app_state(b, n, t->app, member_self(n->member), APP_RUNNING, t->pid) == 0)
+		kddm_submit(b, NULL, NULL);
+	else if (b)
+		kddm_batch_free(b);
+}
+
+static void on_copy_running(struct move_target *t)
+{
+	struct netd *n = t->netd;
+	struct hold_stats stats = {0};
+	json_t *answer;
+
+	log_notice("%s was migrated from %s and is running on this node", t->app,
+		   member_name(n->member, t->src));
+	datapath_hold_stats(n->datapath, t->app, &stats);
+	copy_publish_pid(t);
+	move_stdio_inherited(n, t->app);
+	if (!member_alive(n->member, t->src))
+		move_record_remove(n, t->app);
+	if (stats.dropped > stats.duplicates)
+		loss_report(t->app,
+			    "TCP peers retransmit them; migrate under less load if UDP clients do not",
+			    "%llu packets that arrived during the freeze were dropped",
+			    (unsigned long long)(stats.dropped - stats.duplicates));
+	answer = json_pack("{sI sI sI si}", "held_packets", (json_int_t)stats.packets, "held_duplicates",
+			   (json_int_t)stats.duplicates, "held_dropped",
+			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
+	json_object_update_missing(answer, t->received);
+	move_target_end(t, losses_end(t->app, answer));
+}
+
+static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+	bool failed = status < 0 || error;
+
+	/*
+	 * Ignore a late reply. Either the copy never ran (move_target_unrestored()) or it is already
+	 * running (on_resume_timeout()).
+	 */
+	if (t->state != TARGET_HAS_TOKEN && t->state != TARGET_MAY_RUN) {
+		move_target_unref(t);
+		return;
+	}
+	if (json_object_get(ok, "pid"))
+		t->pid = (uint32_t)field_int(ok, "pid");
+	if (!failed || !withdraw_token(t))
+		datapath_hold_release(t->netd->datapath, t->app);
+	if (failed)
+		move_copy_fail(t, "cannot resume the restored copy: %s", answer_why(status, error));
+	else
+		on_copy_running(t);
+	move_target_unref(t);
+}
+
+/*
+ * Timeout handler: the supervisor or CRIU does not respond. The resume token shows whether the copy may
+ * have run. If the source has failed, this is the last copy and cannot be returned, so it keeps its token.
+ */
+static void on_resume_timeout(void *arg, const char *why)
+{
+	struct move_target *t = arg;
+	struct supervisor *k = move_target_supervisor(t);
+
+	if (target_is_active(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
+		move_copy_fail(t, "%s", why);
+	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
+		loss_report(t->app, "check the supervisor with `netctl apps`",
+			    "the supervisor on the target node has resumed the application but does not "
+			    "respond, so output and signals are delayed");
+		datapath_hold_release(t->netd->datapath, t->app);
+		on_copy_running(t);
+	}
+	if (k)
+		supervisor_signal(k, SIGCONT);
+}
+
+static void on_data_arrived(void *arg, int status)
+{
+	struct move_target *t = arg;
+
+	if (status < 0)
+		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
+			       answer_why(status, NULL));
+	else
+		move_copy_run(t);
+	move_target_unref(t);
+}
+
+static void on_volume_owned(void *arg, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (error)
+		move_copy_fail(t, "%s", answer_why(0, error));
+	else
+		move_copy_run(t);
+	move_target_unref(t);
+}
+
+void move_copy_run(struct move_target *t)
+{
+	struct netd *n = t->netd;
+	const char *data_node;
+	json_t *request;
+
+	if (target_does(t->state, t->step) != TARGET_RUNS)
+		return;
+	/* The source has failed. Its failure handed over the application before the directories were on disk. */
+	if (data_is_expected(n, t->app)) {
+		t->pending++;
+		data_arrive(n, t->app, false, on_data_arrived, t);
+		return;
+	}
+	if (volumes_await(n, t->app, VOLUME_TO_RESUME, on_volume_owned, t)) { /* for the same reason */
+		t->pending++;
+		return;
+	}
+	/* A restarted netd has rolled the directories back before the supervisor reconnected. */
+	data_node = data_node_of(n, t->app, supervisor_hello(move_target_supervisor(t)));
+	if (data_node && strcmp(data_node, member_self_name(n->member)) != 0) {
+		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
+		return;
+	}
+	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
+	t->pause = freeze_watch_begin(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
+	freeze_watch_until(t->pause, 0, "the restored application resumes on %s",
+			   member_self_name(n->member));
+	move_images_queued(n->datapath, t->app, NULL, 0);
+	request = json_pack("{ss ss}", "op", "resume", "node", member_self_name(n->member));
+	if (t->state == TARGET_HAS_TOKEN)
+		json_object_set_new(request, "permit", json_string(token_of(t).path));
+	move_target_ask(t, request, -1, MOVE_ROUND_MS, copy_resumed);
+}
+
+/* ---- events from the supervisor and requests from the source ---- */
+
+void move_target_unrestored(struct netd *n, const char *app, const char *why)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (!t)
+		return;
+	/* The resume request came too late, so withdraw the token. */
+	rename(token_of(t).path, token_withdrawn(t).path);
+	if (t->state == TARGET_HAS_TOKEN || t->state == TARGET_MAY_RUN)
+		move_target_set_state(t, TARGET_SUSPENDED);
+	else if (t->state == TARGET_LOSES)
+		move_target_set_state(t, TARGET_UNDOES);
+	move_copy_fail(t, "the restored copy failed before it ran: %s", why);
+}
+
+void move_target_exited(struct netd *n, const char *app)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (t && withdraw_token(t))
+		move_copy_fail(t, "the restored copy exited before it ran");
+}
+
+void move_target_supervisor_gone(struct netd *n, const char *app)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (t)
+		move_copy_fail(t, "the supervisor on the target node disconnected");
+}
+
+/*
+ * Build the reply when there is no move_target: the migration has finished on this node, or netd has
+ * restarted and not reconciled its state yet.
+ */
+static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	json_t *answer = answer_error(NULL, "this node has no such migration");
+	struct move_value m;
+
+	if (apps_settled(n) &&
+	    (!objects_move(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
+		return answer;
+	if (apps_settled(n) && supervisor_state(k) == SUPERVISOR_RUNNING) {
+		json_decref(answer);
+		return json_object();
+	}
+	if (!apps_settled(n) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
+		json_object_set_new(answer, "later", json_true());
+	return answer;
+}
+
+void move_copy_asked(struct netd *n, const char *app, uint64_t id, uint32_t from, struct peer_call *call)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (!t || t->id != id || t->src != from) {
+		peer_call_answer(call, copy_outcome(n, app, id));
+	} else if (t->state == TARGET_RETURNED) {
+		peer_call_answer(call, returned_answer(t));
+	} else {
+		if (t->restore) /* the source's previous connection broke */
+			peer_call_answer(t->restore, answer_error(NULL, "superseded by a repeated request"));
+		t->restore = call;
+	}
+}

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Handles the "move-prepare" request on the target: checks for blockers, or provides a supervisor that
+ * waits for the images.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/image/root.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/moves/estimate/move_estimate.h"
+#include "userland/netd/moves/move_conns.h"
+#include "userland/netd/moves/move_groups.h"
+#include "userland/netd/moves/move_service.h"
+#include "move_target.h"
+#include "userland/netd/moves/check/move_placement.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/links.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/streams/streams.h"
+
+#define LATER_STEP_MS 20
+/* an earlier copy may have gigabytes of images to delete; the source waits MOVE_PEER_MS */
+#define READY_STEPS  600
+#define EXITED_STEPS 100 /* an exited application's last output may have to be read first */
+
+bool move_target_supervisor_ready(struct netd *n, const char *app)
+{
+	struct move_target *t = move_target_find(n, app);
+	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
+
+	/* Release 0.2 tests the fields that are always true. */
+	if (t && t->prepare)
+		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", true, "conns", true,
+						"queues", datapath_pending_conns(n->datapath), "awaits", true,
+						"alone", can->alone, "socket_state", true));
+	return t;
+}
+
+/* An application without ports may open one at any time, and the socket must pass the data path's hooks. */
+static bool datapath_is_ready(struct datapath *dp, const char *app)
+{
+	return (datapath_bpf(dp) || !datapath_exposing(dp)) && datapath_serves(dp, app);
+}
+
+static json_t *prepare_refuse(struct netd *n, const char *app)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct app_value v;
+
+	if (member_drained(n->member, member_self(n->member)))
+		return answer_error("choose another node, or run `netctl resume` for the target node first",
+				    "the node is drained");
+	if (move_target_find(n, app))
+		return answer_error("try again in a moment",
+				    "an earlier migration is still being cleaned up");
+	if (k && (supervisor_state(k) != SUPERVISOR_MOVED || !apps_started_here(n, app, &v)))
+		return answer_error("`netctl apps` shows its current node",
+				    "a supervisor with this name already exists on the node, in state %s",
+				    supervisor_state_name(supervisor_state(k)));
+	if (datapath_error(n->datapath))
+		return answer_error("see `netctl status` on the target node", "%s",
+				    datapath_error(n->datapath));
+	if (links_cut_off(n->datapath, member_self(n->member)) & links_used_by(n->datapath, app))
+		return answer_error("choose another node, or repair the link; see `netctl status`",
+				    "the VIP's interface has no link on the node");
+	if (!datapath_is_ready(n->datapath, app))
+		return answer_error("try again in a moment", "the VIP is not configured on the node yet");
+	return NULL;
+}
+
+struct prepare_check {
+	struct netd *netd;
+	struct peer_call *call;
+	bool groups, streams, unix_peers, memory_stream, data_stream;
+};
+
+static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
+{
+	struct prepare_check *check = arg;
+	json_t *online = move_placement_online();
+
+	if (!check->unix_peers)
+		json_object_del(online, "unix_peers");
+	peer_call_answer(check->call,
+			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb}", "refusals", refusals,
+				   "notes", notes, "conns", move_conns_reads(check->netd), "groups",
+				   check->groups, "streams", check->streams, "program", program, "online",
+				   online, "speed", move_estimate_speed(check->netd), "images", true,
+				   "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true,
+				   "memory_stream", check->memory_stream, "data_stream", check->data_stream));
+	free(check);
+}
+
+static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct prepare_check *check = malloc(sizeof(*check));
+	const char *app = field_string(request, "app");
+	struct supervisor *home = supervisors_find(apps_supervisors(n->apps), app);
+
+	if (!check) {
+		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		return;
+	}
+	move_omit_init(json_object_get(request, "files"));
+	service_omit_relayed(n, request);
+	*check = (struct prepare_check){n,
+					call,
+					move_groups_joins(n, app),
+					!home || supervisor_status(home)->streams,
+					!home || field_true(supervisor_hello(home), "unix_peers"),
+					!home || field_true(supervisor_hello(home), "memory_stream"),
+					!home || field_true(supervisor_hello(home), "data_stream")};
+	move_check(n,
+		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
+					.files = json_object_get(request, "files"),
+					.desc = json_object_get(request, "desc"),
+					.source = member_name(n->member, from),
+					/* An older supervisor can open files only by their original paths. */
+					.program = home && !supervisor_status(home)->program
+							   ? NULL
+							   : json_object_get(request, "program")},
+		   prepare_checked, check);
+}
+
+static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const char *app = NULL;
+	json_t *desc = NULL, *refused;
+	json_int_t id = 0;
+	struct move_target *t;
+	int dry_run = 0, err;
+
+	if (json_unpack(request, "{ss sI sb so}", "app", &app, "id", &id, "dry_run", &dry_run, "desc",
+			&desc) < 0 ||
+	    strlen(app) >= APP_NAME_MAX || !json_is_object(desc)) {
+		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		return;
+	}
+	refused = prepare_refuse(n, app);
+	if (refused) {
+		peer_call_answer(call, refused);
+		return;
+	}
+	if (dry_run) {
+		prepare_check(n, from, request, call);
+		return;
+	}
+	t = move_target_new(n, app, (uint64_t)id, from, TARGET_AWAITS);
+	if (!t) {
+		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		return;
+	}
+	if (localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
+		streams_wake(n);
+	t->prepare = call;
+	t->program = json_incref(json_object_get(request, "program"));
+	/*
+	 * However the ports come to this node, including through a source failure, packets must stay queued
+	 * until the copy runs.
+	 */
+	datapath_hold_defer(n->datapath, app);
+	if (move_target_supervisor(t)) { /* the application returns to the supervisor that started it */
+		move_target_supervisor_ready(n, app);
+		return;
+	}
+	err = supervisors_spawn(apps_supervisors(n->apps), desc);
+	if (err < 0)
+		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
+}
+
+/*
+ * A deferred prepare request. The copy from an aborted migration, or the supervisor of an exited
+ * application, may still be shutting down. A node that has just started may not have configured the VIP
+ * yet.
+ */
+struct prepare_later {
+	struct netd *netd;
+	uint32_t from;
+	json_t *request;
+	struct peer_call *call;
+	int ready, exited; /* polls spent waiting for this node and for the supervisor */
+	bool recorded;	   /* the migration record has been seen */
+};
+
+/*
+ * True if the request must wait for an earlier migration's copy, for the VIP, or for a supervisor that is
+ * about to exit (its application has exited, or its name is taken). Counts the polls.
+ */
+static bool must_wait(struct prepare_later *l)
+{
+	const char *app = field_string(l->request, "app");
+	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
+	struct datapath *dp = l->netd->datapath;
+
+	if (app && (move_target_find(l->netd, app) || (datapath_exposing(dp) && !datapath_is_ready(dp, app))))
+		return l->ready++ < READY_STEPS;
+	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
+	       l->exited++ < EXITED_STEPS;
+}
+
+/* True if the requesting migration was abandoned. A copy created now would never be told to terminate. */
+static bool request_is_obsolete(struct prepare_later *l)
+{
+	const char *app = field_string(l->request, "app");
+	json_int_t id = field_int(l->request, "id");
+	struct move_value m;
+	bool there = app && objects_move(&l->netd->sets, app, &m, NULL) && m.id == (uint64_t)id &&
+		     m.step == MOVE_PREPARED;
+
+	l->recorded |= there;
+	return (l->recorded && !there) || !member_alive(l->netd->member, l->from);
+}
+
+static void later_step(void *arg)
+{
+	struct prepare_later *l = arg;
+	struct netd *n = l->netd;
+	bool over = n->apps && request_is_obsolete(l);
+
+	if (n->apps && !over && must_wait(l)) {
+		later_call(n->loop, LATER_STEP_MS, later_step, l);
+		return;
+	}
+	if (over)
+		peer_call_answer(l->call, answer_error(NULL, "the migration was aborted"));
+	else if (n->apps)
+		prepare(n, l->from, l->request, l->call);
+	json_decref(l->request);
+	free(l);
+}
+
+static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	struct prepare_later now = {.netd = n, .from = from, .request = request, .call = call}, *l;
+
+	l = must_wait(&now) ? malloc(sizeof(*l)) : NULL;
+	if (!l) {
+		prepare(n, from, request, call);
+		return;
+	}
+	*l = now;
+	json_incref(request);
+	later_call(n->loop, LATER_STEP_MS, later_step, l);
+}
+
+int move_prepare_start(struct netd *n)
+{
+	return peer_handle(n->peers, "move-prepare", peer_prepare, n);
+}

@@ -1,0 +1,539 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Target side of a migration: receives the images, restores the copy without running it, submits the
+ * switchover and then follows the migration record. move_prepare.c handles the preparation, and move_copy.c
+ * resumes or discards the copy. See moves.h for the protocol.
+ */
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/data/data.h"
+#include "userland/netd/moves/program/move_program.h"
+#include "userland/netd/moves/move_bulk.h"
+#include "move_target.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/ctl/losses.h"
+#include "userland/netd/datapath/datapath.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/volumes/volumes.h"
+
+/* The sequence is: pre-copy iterations, final images, restore, switchover. */
+static supervisor_done_fn target_round_received, target_received, target_restored;
+static void target_restore(struct move_target *t);
+static void target_may_flip(struct move_target *t);
+
+/* ---- object lifetime ---- */
+
+struct move_target *move_target_find(struct netd *n, const char *app)
+{
+	for (struct move_target *t = n->moves->targets; t; t = t->next)
+		if (strcmp(t->app, app) == 0 && t->state != TARGET_ENDED)
+			return t;
+	return NULL;
+}
+
+struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id, uint32_t src,
+				    enum target_state state)
+{
+	struct move_target *t = calloc(1, sizeof(*t));
+
+	if (!t)
+		return NULL;
+	t->netd = n;
+	t->id = id;
+	t->src = src;
+	t->state = state;
+	snprintf(t->app, sizeof(t->app), "%s", app);
+	t->next = n->moves->targets;
+	n->moves->targets = t;
+	losses_begin(app);
+	return t;
+}
+
+void move_target_set_state(struct move_target *t, enum target_state state)
+{
+	assert(target_transition_valid(t->state, state));
+	t->state = state;
+}
+
+void move_target_unref(struct move_target *t)
+{
+	struct move_target **p = &t->netd->moves->targets;
+
+	if (--t->pending || t->state != TARGET_ENDED)
+		return;
+	while (*p != t)
+		p = &(*p)->next;
+	*p = t->next;
+	json_decref(t->received);
+	json_decref(t->program);
+	free(t);
+}
+
+struct supervisor *move_target_supervisor(struct move_target *t)
+{
+	return supervisors_find(apps_supervisors(t->netd->apps), t->app);
+}
+
+void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms,
+		     supervisor_done_fn *done)
+{
+	struct supervisor *k = move_target_supervisor(t);
+
+	t->pending++;
+	if (k) {
+		supervisor_call(k, request, fd, ms, done, t);
+		return;
+	}
+	json_decref(request);
+	done(t, -ENOTCONN, NULL, NULL);
+}
+
+void move_target_answer(struct move_target *t, json_t *answer)
+{
+	struct peer_call *call = t->prepare ?: t->round ?: t->restore, *await = t->await;
+
+	t->prepare = t->round = t->await = t->restore = NULL;
+	if (await)
+		peer_call_answer(await, json_deep_copy(answer) ?: json_object());
+	if (call)
+		peer_call_answer(call, answer);
+	else
+		json_decref(answer);
+}
+
+void move_target_end(struct move_target *t, json_t *answer)
+{
+	freeze_watch_end(&t->pause);
+	move_copy_forget(t);
+	losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
+	move_target_answer(t, answer);
+	move_target_set_state(t, TARGET_ENDED);
+	datapath_hold_release(t->netd->datapath, t->app);
+}
+
+/* ---- receiving pre-copy iterations and the final images ---- */
+
+static struct move_target *target_of(struct netd *n, uint32_t from, json_t *request)
+{
+	const char *app = field_string(request, "app");
+	struct move_target *t = app ? move_target_find(n, app) : NULL;
+
+	return t && t->src == from && t->id == (uint64_t)field_int(request, "id") ? t : NULL;
+}
+
+/* Build a request that may start CRIU, from the hello of a stream. */
+static json_t *recv_request(struct move_target *t, const char *op, json_t *hello)
+{
+	json_t *recv = move_image_request(op, t->app);
+
+	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
+	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
+	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
+	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
+	json_object_set(recv, "executed", json_object_get(hello, "executed"));
+	json_object_set(recv, "program", t->program);
+	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));
+	return recv;
+}
+
+static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (target_is_active(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the memory: %s", answer_why(status, error));
+	move_target_unref(t);
+}
+
+/* Accept the memory stream; see move_memory.h. */
+static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && t->state == TARGET_AWAITS && !t->rounds)
+		move_target_ask(t, recv_request(t, "memory-recv", hello), stream, MOVE_BULK_MS,
+				target_memory_begun);
+}
+
+/* Accept an image stream, for either a pre-copy iteration or the final dump. */
+static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+	json_int_t round = field_int(hello, "round");
+	json_t *recv;
+
+	if (!t || t->state != TARGET_AWAITS || (round && round != t->rounds + 1))
+		return;
+	move_target_set_state(t, round ? TARGET_ROUND : TARGET_RECEIVES);
+	recv = recv_request(t, "recv", hello);
+	json_object_set_new(recv, "rounds", json_integer(t->rounds));
+	json_object_set_new(recv, "more", json_boolean(round));
+	move_target_ask(t, recv, stream, MOVE_ROUND_MS, round ? target_round_received : target_received);
+}
+
+static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (target_is_active(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the data directories: %s", answer_why(status, error));
+	move_target_unref(t);
+}
+
+/* Accept the stream of the data directories; see move_data_stream.h. */
+static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && target_is_active(t->state))
+		move_target_ask(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
+				target_data_begun);
+}
+
+static void target_round_received(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (t->state == TARGET_ROUND && (status < 0 || error))
+		move_copy_fail(t, "%s", answer_why(status, error));
+	if (t->state == TARGET_ROUND) {
+		move_target_set_state(t, TARGET_AWAITS);
+		t->rounds++;
+		if (t->round)
+			move_target_answer(t, json_object());
+	}
+	move_target_unref(t);
+}
+
+static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct move_target *t = target_of(arg, from, request);
+
+	if (!t || t->round || t->restore)
+		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
+	else if (field_int(request, "round") <= t->rounds)
+		peer_call_answer(call, json_object());
+	else
+		t->round = call;
+}
+
+static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct move_target *t = target_of(arg, from, request);
+
+	if (t && t->state >= TARGET_READY && target_is_active(t->state))
+		peer_call_answer(call, json_object());
+	else if (t && !t->await && !t->restore)
+		t->await = call;
+	else
+		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
+}
+
+void move_target_restorer(struct netd *n, const char *app)
+{
+	struct move_target *t = move_target_find(n, app);
+	struct peer_call *call = t ? t->await : NULL;
+
+	if (!t)
+		return;
+	if (t->state == TARGET_RECEIVES)
+		move_target_set_state(t, TARGET_READY);
+	t->await = NULL;
+	if (call)
+		peer_call_answer(call, json_object());
+}
+
+/* ---- recording that the images are complete ---- */
+
+/* Returns the current step of this migration's record, or 0 if there is none. */
+static enum move_step target_record_step(const struct move_target *t)
+{
+	struct move_value m;
+
+	return t->netd->moves && objects_move(&t->netd->sets, t->app, &m, NULL) && m.id == t->id ? m.step : 0;
+}
+
+/*
+ * Handle the result of a record update. Returns false if netd is shutting down or this node has left the
+ * cluster. An error fails the migration, unless the switchover has already happened.
+ */
+static bool target_check_write(struct move_target *t, int status, const char *what)
+{
+	if (!t->netd->moves || status == -ENOTCONN)
+		return false;
+	if (status < 0 && t->step != MOVE_FLIPPED)
+		move_copy_fail(t, "%s: %s", what, answer_why(status, NULL));
+	return true;
+}
+
+static int target_complete_fill(void *arg, struct kddm_batch *b)
+{
+	struct move_target *t = arg;
+
+	if (target_record_step(t) != MOVE_PREPARED || !target_is_active(t->state))
+		return KDDM_NO_CHANGE;
+	return move_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
+}
+
+static void target_complete_done(void *arg, int status, uint64_t index)
+{
+	struct move_target *t = arg;
+
+	if (target_check_write(t, status, "cannot record that the images have arrived") &&
+	    target_record_step(t) == MOVE_IMAGE_COMPLETE) {
+		t->step = MOVE_IMAGE_COMPLETE;
+		target_may_flip(t);
+	}
+	move_target_unref(t);
+}
+
+/* Do not update the record if the copy has been abandoned, because that could overwrite an abort. */
+static void target_received(void *arg, int status, json_t *ok, json_t *error)
+{
+	static const struct kddm_write complete = {.fill = target_complete_fill,
+						   .done = target_complete_done};
+	struct move_target *t = arg;
+
+	if (target_is_active(t->state) && (status < 0 || error))
+		move_copy_fail(t, "the images did not arrive completely: %s", answer_why(status, error));
+	if (!target_is_active(t->state)) {
+		move_target_unref(t);
+		return;
+	}
+	move_target_set_state(t, TARGET_RESTORES);
+	t->received = json_copy(ok);
+	json_object_del(t->received, "state");
+	t->pending++;
+	kddm_write_begin(t->netd->kddm, &complete, t);
+	if (t->state == TARGET_RESTORES)
+		/* in parallel with the write; the copy does not run before the switchover */
+		target_restore(t);
+	move_target_unref(t);
+}
+
+/* ---- restoring the copy ---- */
+
+static void target_ask_restore(struct move_target *t)
+{
+	json_t *request = move_image_request("restore", t->app);
+
+	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
+	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(t->netd, t->app)));
+	move_copy_create_token(t);
+	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
+	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
+}
+
+static void on_volume_split(void *arg, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (error)
+		move_copy_fail(t, "%s", answer_why(0, error));
+	else if (t->state == TARGET_RESTORES)
+		target_ask_restore(t);
+	move_target_unref(t);
+}
+
+static void target_restore(struct move_target *t)
+{
+	if (volumes_await(t->netd, t->app, VOLUME_TO_RESTORE, on_volume_split, t))
+		t->pending++;
+	else
+		target_ask_restore(t);
+}
+
+static void target_restored(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (t->state != TARGET_RESTORES) {
+		move_target_unref(t);
+		return;
+	}
+	if (status < 0 || error) {
+		move_copy_fail(t, "cannot restore the application: %s", answer_why(status, error));
+		move_target_unref(t);
+		return;
+	}
+	t->pid = (uint32_t)field_int(ok, "pid");
+	/* The cgroup is new even if the supervisor is not. */
+	apps_tell_source(t->netd, move_target_supervisor(t), true);
+	move_target_set_state(t, TARGET_SUSPENDED);
+	target_may_flip(t);
+	move_copy_run(t); /* if the source has failed, this node already owns the application */
+	move_target_unref(t);
+}
+
+/* ---- switchover ---- */
+
+/*
+ * Take over the name only if it still belongs to the migrating application. After an exit, another
+ * application may have taken it.
+ */
+static int target_take_name(struct kddm_batch *b, struct move_target *t)
+{
+	struct netd *n = t->netd;
+	const struct kddm_object *obj;
+	struct app_value v;
+
+	if (!objects_app(&n->sets, t->app, &v, &obj) || v.node != t->src || v.state != APP_MOVING)
+		return -ESRCH;
+	v.node = (uint16_t)member_self(n->member);
+	v.state = APP_RUNNING;
+	v.pid = t->pid;
+	v.moved_ms = datapath_unix_ms();
+	return kddm_grab(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v), obj->version, v.node);
+}
+
+static int target_flip_fill(void *arg, struct kddm_batch *b)
+{
+	struct move_target *t = arg;
+	struct netd *n = t->netd;
+
+	if (target_record_step(t) != MOVE_IMAGE_COMPLETE || target_does(t->state, t->step) != TARGET_FLIPS)
+		return KDDM_NO_CHANGE;
+	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
+	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
+	       target_take_name(b, t) ?: data_switch_over(b, n, t->app, false) ?: volumes_switch_over(b, n, t->app);
+}
+
+/* The next step is triggered by applying the record update, not by this callback. */
+static void target_flip_done(void *arg, int status, uint64_t index)
+{
+	target_check_write(arg, status, "the switchover was rejected");
+	move_target_unref(arg);
+}
+
+/*
+ * Submit the switchover once the copy is restored and IMAGE_COMPLETE is recorded. After it, the application
+ * survives a source failure.
+ */
+static void target_may_flip(struct move_target *t)
+{
+	static const struct kddm_write flip = {.fill = target_flip_fill, .done = target_flip_done};
+
+	if (target_does(t->state, t->step) != TARGET_FLIPS)
+		return;
+	t->pending++;
+	kddm_write_begin(t->netd->kddm, &flip, t);
+}
+
+/* ---- record updates and requests from the source ---- */
+
+void move_target_record(struct netd *n, const char *app, const struct move_value *m)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (!t && m->step == MOVE_FLIPPED && !member_alive(n->member, m->src))
+		/* the copy is running; the source failed before it removed the record */
+		move_record_remove(n, app);
+	if (!t || t->id != m->id)
+		return;
+	if (m->step == MOVE_FLIPPED) {
+		t->step = MOVE_FLIPPED;
+		move_copy_run(t);
+	} else if (m->step == MOVE_ABORTED && t->step != MOVE_FLIPPED) {
+		snprintf(t->why, sizeof(t->why), "the migration was aborted: %s", m->reason);
+		move_copy_discard(t);
+	}
+}
+
+/* The record can also be removed without an outcome, if the source fails before it has sent all images. */
+void move_target_removed(struct netd *n, const char *app, const struct move_value *m)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (!t && apps_settled(n) && m->step != MOVE_FLIPPED)
+		datapath_hold_release(n->datapath, app); /* see moves_hold() */
+	if (!t || t->id != m->id || t->step == MOVE_FLIPPED)
+		return;
+	if (!*t->why)
+		snprintf(t->why, sizeof(t->why), "the migration ended because the source node is gone");
+	move_copy_discard(t);
+}
+
+/* The source sends this request after its dump, while the last images are still in transit. */
+static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct move_target *t = target_of(arg, from, request);
+	const char *app = field_string(request, "app");
+
+	if (t && target_is_active(t->state))
+		volumes_split(arg, t->app, t->id);
+	if (app && strlen(app) < APP_NAME_MAX)
+		move_copy_asked(arg, app, (uint64_t)field_int(request, "id"), from, call);
+	else
+		peer_call_answer(call, answer_error(NULL, "malformed request"));
+}
+
+/* ---- recovery after a netd restart or a Raft snapshot ---- */
+
+void move_targets_unrecorded(struct netd *n)
+{
+	for (struct move_target *t = n->moves->targets, *next; t; t = next) {
+		struct move_value m, gone = {.id = t->id};
+
+		next = t->next;
+		if (t->state != TARGET_ENDED && !(objects_move(&n->sets, t->app, &m, NULL) && m.id == t->id))
+			move_target_removed(n, t->app, &gone);
+	}
+}
+
+void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	enum supervisor_state state = supervisor_state(k);
+	struct move_target *t;
+
+	if (move_target_find(n, app) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
+		return; /* already handled, or the supervisor's hello is still to arrive */
+	t = move_target_new(n, app, m->id, m->src, target_found(state, m->step));
+	if (!t)
+		return;
+	t->step = m->step;
+	t->pending++;
+	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_PAUSED) {
+		if (m->step == MOVE_FLIPPED && !member_alive(n->member, t->src))
+			move_record_remove(n, app);
+		move_target_end(t, NULL);
+	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
+		move_copy_run(t);
+	} else {
+		move_copy_fail(t, "%s",
+			       k ? "netd restarted during the migration"
+				 : "the application's supervisor on the target node has exited");
+	}
+	move_target_unref(t);
+}
+
+int move_target_start(struct netd *n)
+{
+	int err;
+
+	err = move_prepare_start(n) ?: move_bulk_start(n);
+	if (!err)
+		err = peer_accept(n->peers, "move-data", peer_data, n);
+	if (!err)
+		err = peer_handle(n->peers, "move-round", peer_round, n);
+	if (!err)
+		err = peer_handle(n->peers, "move-await", peer_await, n);
+	if (!err)
+		err = peer_handle(n->peers, "move-restore", peer_restore, n);
+	if (!err)
+		err = peer_accept(n->peers, "move-image", peer_image, n);
+	if (!err)
+		err = peer_accept(n->peers, "move-memory", peer_memory, n);
+	if (!err)
+		err = peer_accept(n->peers, "program-files", move_program_receive, n);
+	return err;
+}

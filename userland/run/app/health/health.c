@@ -1,0 +1,406 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Schedules health probes and acts on their results; see health.h. The probes are in health_probe.c. */
+#include "userland/run/app/health/health.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/run/app/start/restart.h"
+#include "userland/run/app/health/health_probe.h"
+#include "userland/run/app/control.h"
+#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/limits.h"
+#include "userland/run/app/start/start_record.h"
+#include "userland/run/app/run.h"
+#include "userland/run/base/cgroup.h"
+
+#define START_MS     60000 /* startup grace period until the first successful check */
+#define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
+#define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
+#define EARLY_MAX_MS 1000
+#define GONE_TRIES   1000 /* 1 ms each */
+#define WHY_MAX	     256
+
+/* The values are stored in the images. VERDICT_ENDED: the application is being terminated. */
+enum verdict { VERDICT_NONE, VERDICT_OK, VERDICT_FAILING, VERDICT_ENDED };
+
+static void start_probe(struct timer *t);
+static void on_probe_timeout(struct timer *t);
+
+static struct timer next = {.fn = start_probe}, limit = {.fn = on_probe_timeout};
+static struct {
+	enum verdict verdict;
+	int failures;	       /* consecutive failures */
+	int64_t running_since; /* loop time; 0 if not running on this node */
+	int64_t aside_until;
+	int64_t due_ms;	     /* loop time of the next regular probe */
+	int early_ms;	     /* current interval between early probes */
+	char why[WHY_MAX];   /* reason for the last failure, or "" */
+	pid_t probe;	     /* PID in the application's namespace, or 0 */
+	struct watch output; /* the probe's stdout and stderr */
+	char tail[4096];     /* tail of the probe's output */
+	size_t len;
+	bool end_wanted;
+	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
+} health = {.output = {.fd = -1}};
+
+json_t *health_json(void)
+{
+	static const char *const names[] = {"", "ok", "failing", "failing"};
+	json_t *o = run.opts.health.what ? health_to_json(&run.opts.health) : NULL;
+
+	if (!o)
+		return NULL;
+	json_object_set_new(o, "state", json_string(names[health.verdict]));
+	json_object_set_new(o, "why", jsonline_string(health.why, WHY_MAX));
+	json_object_set_new(o, "uncertain", json_boolean(start_record_is_uncertain()));
+	return o;
+}
+
+static void report_verdict(void)
+{
+	supervisor_event(json_pack("{ss so so}", "kind", "health", "health", health_json(), "why",
+				   jsonline_string(health.why, WHY_MAX)));
+}
+
+static void set_verdict(enum verdict verdict, const char *why)
+{
+	if (health.verdict == verdict && !strcmp(health.why, why))
+		return;
+	health.verdict = verdict;
+	snprintf(health.why, sizeof(health.why), "%s", why);
+	report_verdict();
+}
+
+static bool is_command(void)
+{
+	const char *path, *why;
+	int port;
+
+	return health_kind(run.opts.health.what, &port, &path, &why) == HEALTH_COMMAND;
+}
+
+static bool is_fenced(void)
+{
+	return cgroup_is_fenced(run.space.cgroup);
+}
+
+static bool is_starting(void)
+{
+	return !run.opts.health.served &&
+	       (!health.running_since || loop_now_ms() - health.running_since <= START_MS);
+}
+
+/*
+ * A starting application also gets early probes between the regular ones, so that it receives clients as soon
+ * as it is ready. Their failures do not count.
+ */
+static void schedule_probe(void)
+{
+	int64_t now = loop_now_ms(), wait;
+
+	if (health.due_ms <= now)
+		health.due_ms = now + run.opts.health.interval_ms;
+	wait = health.due_ms - now;
+	if (is_starting() && health.early_ms < wait) {
+		wait = health.early_ms;
+		health.early_ms = 2 * wait < EARLY_MAX_MS ? 2 * (int)wait : EARLY_MAX_MS;
+	}
+	loop_timer(&next, (int)wait);
+}
+
+/* ---- Running one probe ---- */
+
+/*
+ * A space_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after
+ * the process that forks this one was created.
+ */
+static int probe_main(const char *blob, const int *fds, int n)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
+		return 1;
+	setsid();
+	dup2(null, 0);
+	dup2(fds[0], 1);
+	dup2(1, 2);
+	close_range(3, ~0U, 0);
+	return health_probe(&run.opts);
+}
+
+/*
+ * Reads the probe's output, keeping only the tail, so that the probe never blocks. Returns false if no data
+ * is available.
+ */
+static bool read_probe_output(void)
+{
+	char text[1024];
+	ssize_t n = read(health.output.fd, text, sizeof(text));
+	size_t room = sizeof(health.tail) - 1, old;
+
+	if (n <= 0)
+		return false;
+	old = health.len + (size_t)n > room ? health.len + (size_t)n - room : 0;
+	memmove(health.tail, health.tail + old, health.len - old);
+	memcpy(health.tail + health.len - old, text, (size_t)n);
+	health.len += (size_t)n - old;
+	return true;
+}
+
+static void on_output(struct watch *w, short revents)
+{
+	if (!read_probe_output())
+		loop_unwatch(w); /* otherwise poll() would keep reporting EOF */
+}
+
+/* Gets the last line of the probe's output. */
+static void last_output_line(char why[WHY_MAX])
+{
+	char *text = health.tail, *line;
+
+	for (int kb = 0; kb < 64 && read_probe_output(); kb++)
+		; /* a pipe holds at most 64 KiB */
+	text[health.len] = '\0';
+	for (size_t len = strlen(text); len && strchr(" \r\n", text[len - 1]);)
+		text[--len] = '\0';
+	line = strrchr(text, '\n');
+	snprintf(why, WHY_MAX, "%s", line ? line + 1 : text);
+}
+
+static void forget_probe(void)
+{
+	loop_timer(&limit, -1);
+	loop_unwatch(&health.output);
+	if (health.output.fd >= 0)
+		close(health.output.fd);
+	health.output.fd = -1;
+	health.probe = 0;
+}
+
+/*
+ * Kills the probe and waits until it and its connection are gone, because the next request may check for
+ * open connections.
+ */
+static void stop_probe(void)
+{
+	pid_t pid = health.probe;
+
+	forget_probe();
+	if (!pid)
+		return;
+	for (int i = 0; i < GONE_TRIES && !is_fenced() && space_kill(&run.space, pid, SIGTERM) == 0; i++)
+		usleep(1000);
+	space_kill(&run.space, -pid, SIGKILL);
+}
+
+static void end_unhealthy(const char *why)
+{
+	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
+		health.failures, run.opts.detach ? " and started again" : "");
+	set_verdict(VERDICT_ENDED, why);
+	app_terminate();
+}
+
+/* A command that has never passed with a reconstructed environment may lack a variable such as a password. */
+static bool check_is_trusted(void)
+{
+	return run.opts.health.served || !start_record_is_uncertain() || !is_command();
+}
+
+static void record_result(bool serves, const char *why)
+{
+	run.opts.health.served |= serves;
+	health.end_wanted &= !serves; /* the application handled the signal without exiting */
+	/* The sender of a signal decides how long the shutdown may take, and an early probe may fail. */
+	if (health.end_wanted || (!serves && loop_now_ms() < health.due_ms)) {
+		schedule_probe();
+		return;
+	}
+	health.failures = serves ? 0 : health.failures + 1;
+	if (serves)
+		set_verdict(VERDICT_OK, "");
+	else
+		set_verdict(VERDICT_FAILING, why);
+	if (health.failures >= run.opts.health.failures && !is_starting() && check_is_trusted())
+		end_unhealthy(why);
+	else
+		schedule_probe();
+}
+
+/* Only built-in probes can report HEALTH_UNKNOWN, because a user's command may exit with any status. */
+static bool is_unknown(int status)
+{
+	return WIFEXITED(status) && WEXITSTATUS(status) == HEALTH_UNKNOWN && !is_command();
+}
+
+bool health_child_ended(pid_t pid, int status)
+{
+	char why[WHY_MAX];
+
+	if (!health.probe || pid != health.probe)
+		return false;
+	last_output_line(why);
+	forget_probe();
+	if (is_unknown(status) || (health.fenced && status))
+		schedule_probe();
+	else if (*why || !WIFEXITED(status))
+		record_result(status == 0, why);
+	else {
+		snprintf(why, sizeof(why), "the health check exited with status %d", WEXITSTATUS(status));
+		record_result(status == 0, why);
+	}
+	return true;
+}
+
+static void on_probe_timeout(struct timer *t)
+{
+	char why[WHY_MAX];
+
+	if (is_fenced()) {
+		health.fenced = true;
+		loop_timer(t, run.opts.health.timeout_ms);
+		return;
+	}
+	stop_probe();
+	if (health.fenced) {
+		schedule_probe();
+		return;
+	}
+	snprintf(why, sizeof(why), "no response within %.3g s", run.opts.health.timeout_ms / 1000.0);
+	record_result(false, why);
+}
+
+static bool may_probe(void)
+{
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || lifecycle_is_starting() || is_fenced() ||
+	    limits_are_throttled()) {
+		health.running_since = 0;
+		return false;
+	}
+	if (!health.running_since)
+		health.running_since = loop_now_ms();
+	if (!run.main_pid) /* a probe must not take the PID that is reserved for CMD */
+		app_find_pids();
+	return run.main_pid && !run.migration->is_busy() && loop_now_ms() >= health.aside_until;
+}
+
+static pid_t spawn_probe(void)
+{
+	_close_ int record = start_record_fd();
+	int out[2];
+	pid_t pid;
+
+	if (record < 0 || pipe2(out, O_CLOEXEC) < 0)
+		return -1;
+	pid = space_run(&run.space, probe_main, NULL, (int[]){out[1], record}, 2,
+			SPACE_APART | (is_command() ? SPACE_BESIDE : 0));
+	close(out[1]);
+	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
+	health.output = (struct watch){.fd = out[0], .events = POLLIN, .fn = on_output};
+	health.len = 0;
+	loop_watch(&health.output);
+	return pid;
+}
+
+static void start_probe(struct timer *t)
+{
+	pid_t pid = may_probe() ? spawn_probe() : -1;
+
+	if (pid <= 0) {
+		forget_probe();
+		schedule_probe();
+		return;
+	}
+	health.probe = pid;
+	health.fenced = false;
+	loop_timer(&limit, run.opts.health.timeout_ms);
+}
+
+void health_begin(void)
+{
+	if (!run.opts.health.what)
+		return;
+	health.aside_until = health.due_ms = 0;
+	health.early_ms = EARLY_MS;
+	schedule_probe();
+}
+
+/* ---- Migration ---- */
+
+json_t *health_export(void)
+{
+	if (!run.opts.health.what)
+		return NULL;
+	return json_pack("{si si sb so sb sI}", "verdict", health.verdict, "failures", health.failures,
+			 "served", run.opts.health.served, "why", jsonline_string(health.why, WHY_MAX),
+			 "end_wanted", health.end_wanted, "running_ms",
+			 (json_int_t)(health.running_since ? loop_now_ms() - health.running_since : 0));
+}
+
+static void import_progress(json_t *state)
+{
+	json_int_t verdict = field_int(state, "verdict");
+
+	health.verdict = verdict >= VERDICT_NONE && verdict <= VERDICT_ENDED ? verdict : VERDICT_NONE;
+	health.failures = (int)field_int(state, "failures");
+	health.end_wanted = field_true(state, "end_wanted");
+	health.running_since = loop_now_ms() - field_int(state, "running_ms");
+	snprintf(health.why, sizeof(health.why), "%s", field_text(state, "why"));
+}
+
+void health_import(json_t *state, bool from_checkpoint)
+{
+	if (!run.opts.health.what)
+		return;
+	run.opts.health.served |= field_true(state, "served");
+	import_progress(from_checkpoint ? NULL : state);
+	report_verdict();
+	if (health.verdict != VERDICT_ENDED) {
+		health_begin();
+		return;
+	}
+	loop_timer(&next, -1);
+	app_terminate();
+}
+
+/* ---- External events ---- */
+
+void health_request(const char *op)
+{
+	static const char *const harmless[] = {"prepare", "go",	    "say",    "signal", "logs",
+					       "stdio",	  "weight", "refuse", "enter",	"reload"};
+
+	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
+		if (!strcmp(op, harmless[i]))
+			return;
+	health.aside_until = loop_now_ms() + SUSPEND_MS;
+	if (!health.probe)
+		return;
+	stop_probe();
+	loop_timer(&next, SUSPEND_MS);
+}
+
+void health_end_wanted(void)
+{
+	health.end_wanted = true;
+}
+
+int health_app_exited(int status)
+{
+	if (health.verdict != VERDICT_ENDED || health.end_wanted)
+		return status;
+	/* An application that dies while it is frozen may continue on the target node. */
+	if (run.opts.detach && !run.opts.service && run.state != RUN_FROZEN)
+		restart_request();
+	return RUN_EXIT << 8;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Options of ssi-run. They also form the application description that is sent to other nodes. */
+#ifndef SSI_RUN_OPTS_H
+#define SSI_RUN_OPTS_H
+
+#include <jansson.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "userland/run/app/options/health_spec.h"
+#include "userland/run/image/options.h"
+
+#define OPTS_NAME_MAX	63
+#define OPTS_WEIGHT_MAX 1000
+#define OPTS_NODE_AUTO	"auto"
+
+/* TCP stack bypass mode (dynstream module). The default comes from netd's configuration. */
+enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
+
+/* Returns the --local-tcp argument for a mode, or NULL for the default. */
+const char *local_tcp_word(enum local_tcp way);
+
+struct run_opts {
+	char name[OPTS_NAME_MAX + 1];
+	const char *user; /* NULL: keep the current user */
+	uid_t uid;
+	gid_t gid;
+	char *groups; /* supplementary GIDs, such as "4,24"; NULL: keep the current user */
+	char *home, *shell;
+	char localhost[OPTS_NAME_MAX + 1];   /* --home; "" for the node where it first starts */
+	char former_home[OPTS_NAME_MAX + 1]; /* --again=HOME: the home node before the restart */
+	char hostname[HOST_NAME_MAX + 1];    /* --hostname; "" for that of the current node */
+	bool share;			     /* --share: load-balanced ports; the name becomes NAME@NODE */
+	bool by_client;			     /* --affinity client */
+	int weight;			     /* --weight, or the value that `netctl weight` set later */
+	bool standby, detach, ipc_host, source_node, calls_all, supervisor;
+	enum local_tcp local_tcp;
+	char **data; /* absolute paths, NULL-terminated */
+	int n_data;
+	/*
+	 * Node that has the --data directories while the application does not run there yet, or "" for this
+	 * node. See start_at_data.c.
+	 */
+	char data_node[64];
+	bool data_located;	      /* `data_node` comes from netd, not from a symlink */
+	char node[OPTS_NAME_MAX + 1]; /* --node; "" for this node, or for any node if this is a job */
+	bool job;
+	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
+	json_t *settings;    /* see settings.h; may be NULL */
+	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
+	json_t *rules;	     /* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
+	char **options;	     /* the words of the command line before CMD */
+	int n_options;
+	char **cmd; /* NULL-terminated */
+	char cwd[PATH_MAX];
+	struct health_spec health;
+	struct image_options image_options; /* env, env_files and workdir also apply without an image */
+	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
+	bool again;    /* restarted by its supervisor: see restart.h */
+	bool service;  /* an instance of a service: netd restarts it; see lib/proto/service.h */
+	bool remote;   /* started for an ssi-run on another node: see remote.h */
+	bool recorded; /* --keeper: the previous supervisor sends a start record with the images */
+	bool follows;  /* set by netd: connections to local programs can be split across nodes */
+};
+
+enum opts_result {
+	OPTS_RUN,	   /* start the application */
+	OPTS_DONE,	   /* help or version was printed: exit 0 */
+	OPTS_ERROR,	   /* an error was printed: exit 125 */
+	OPTS_NOT_FOUND,	   /* exit 127 */
+	OPTS_NOT_RUNNABLE, /* exit 126 */
+};
+
+enum opts_result opts_parse(struct run_opts *o, int argc, char **argv);
+/*
+ * Checks the --data directories and makes their paths absolute. With --node, opts_parse() leaves this to the
+ * caller. Returns 0, or -1 after printing an error.
+ */
+int opts_resolve_data(struct run_opts *o);
+/* Takes over `dir`. Returns 0 or -1. */
+int opts_append_data(struct run_opts *o, char *dir);
+/* Returns the number of --data directories, which excludes the writable layer of an image. */
+static inline int opts_n_volumes(const struct run_opts *o)
+{
+	return o->n_data - (o->image != NULL);
+}
+/* Returns true if `name` is a valid application name. Otherwise *why describes the rules. */
+bool opts_name_ok(const char *name, const char **why);
+/*
+ * Searches for `cmd` like execvp(3). Returns 0 if it is executable, 126 if it is not, or 127 if it is not
+ * found.
+ */
+int opts_find_command(const char *cmd);
+/* Loads the options from the hello of the application's previous supervisor. Returns 0 or -EPROTO. */
+int opts_from_json(struct run_opts *o, json_t *desc);
+
+#endif

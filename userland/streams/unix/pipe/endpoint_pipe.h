@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Anonymous and named pipes as proxy endpoints. Data flows one way; the other direction is closed from the
+ * start. On the home node, the endpoint has the same end of the pipe as the application had. On the
+ * application's node, it has the opposite end, in place of the home node's programs. ssi-streams reopens
+ * each end, so that its O_NONBLOCK flag is independent of other users.
+ *
+ * Reads, writes and closes are jobs (pipe_job.h). An endpoint has at most one job at a time, is not polled
+ * meanwhile, and is scheduled when the job finishes.
+ */
+#ifndef SSI_STREAMS_ENDPOINT_PIPE_H
+#define SSI_STREAMS_ENDPOINT_PIPE_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "userland/streams/unix/pipe/pipe_io.h"
+
+struct endpoint;
+
+/*
+ * HOME: return a descriptor through which process `pid` can reopen the application's original pipe, or
+ * -errno. A named pipe is looked up in that process's mount namespace; otherwise CRIU could not dump it
+ * again.
+ */
+int endpoint_pipe_at(const struct endpoint *h, pid_t pid);
+/*
+ * Is this a named pipe that the application reads? Such a pipe reports end of file whenever it has no
+ * writer, and continues when a new writer opens it. Its data is therefore relayed as messages of at most
+ * PIPE_BUF bytes, with an empty message for each end of file.
+ */
+bool endpoint_pipe_goes_on(const struct endpoint *h);
+/* APP: does the named pipe currently have no writer on the home node? */
+bool endpoint_pipe_pauses(const struct endpoint *h);
+
+/* Start to read up to `room` bytes into h->out, unless a job is running. */
+void endpoint_pipe_read(struct endpoint *h, size_t room);
+/* Start to deliver h->in, unless a job is running or the pipe is full. */
+void endpoint_pipe_write(struct endpoint *h);
+/* Wait until the endpoint has no job. Return false if a program keeps the pipe locked. */
+bool endpoint_pipe_settle(struct endpoint *h);
+/*
+ * Deliver all of h->in now, enlarging the pipe if necessary. The endpoint must have no job. The result is as
+ * for endpoint_pipe_settle().
+ */
+bool endpoint_pipe_flush(struct endpoint *h);
+
+/*
+ * Close the endpoint's end, so that the other side sees end of file or EPIPE. `how` is as for shutdown(); a
+ * direction that the end is not open for is ignored. An O_PATH descriptor is kept, so that the pipe can be
+ * reopened.
+ */
+void endpoint_pipe_shut(struct endpoint *h, int how);
+/* Release the pipe of an endpoint that is about to be freed. */
+void endpoint_pipe_close(struct endpoint *h);
+
+#endif

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: GPL-2.0
+/* System calls on pipes. */
+#include "userland/streams/unix/pipe/pipe_io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fd_path.h"
+#include "userland/streams/protocol/messages.h"
+
+#define PAGES 8192 /* extra space, since a write may start and end in mid-page */
+#define PARTS 256  /* reads per call; more than a pipe of default size holds */
+
+/* ---- operations that do not need the mutex ---- */
+
+bool pipe_is(int fd)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 && S_ISFIFO(st.st_mode);
+}
+
+enum pipe_way pipe_way(int end)
+{
+	return (fcntl(end, F_GETFL) & O_ACCMODE) == O_WRONLY ? PIPE_WRITTEN : PIPE_READ;
+}
+
+static int open_end(int end, int flags)
+{
+	int fd;
+
+	fd = open(fd_path(end).text, flags | O_NONBLOCK | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+char *pipe_name(int end)
+{
+	char name[PATH_MAX];
+	ssize_t n;
+
+	n = readlink(fd_path(end).text, name, sizeof(name));
+	return n > 0 && *name == '/' ? strndup(name, (size_t)n) : NULL;
+}
+
+int pipe_path(int end)
+{
+	return open_end(end, O_PATH);
+}
+
+bool pipe_is_path(int fd)
+{
+	return fcntl(fd, F_GETFL) & O_PATH;
+}
+
+int pipe_events(int end)
+{
+	struct pollfd p = {.fd = end, .events = POLLOUT};
+
+	return poll(&p, 1, 0) > 0 ? p.revents : 0;
+}
+
+/* No program has the new pipe yet, so the write cannot sleep. */
+int pipe_make(const struct saved_state *p, int pair[2])
+{
+	struct pipe_call fill = {.data = p->unread};
+	int ends[2], err;
+
+	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+		return -errno;
+	fill.fd = ends[1];
+	err = fchown(ends[0], p->uid, p->gid) < 0 ? -EPERM : pipe_write_all(&fill) < 0 ? -ENOBUFS : 0;
+	if (err < 0) {
+		close(ends[0]);
+		close(ends[1]);
+		return err;
+	}
+	pair[0] = ends[p->pipe == PIPE_WRITTEN];
+	pair[1] = ends[p->pipe != PIPE_WRITTEN];
+	return 0;
+}
+
+/* ---- data transfer ---- */
+
+ssize_t pipe_read_bytes(struct pipe_call *c)
+{
+	char buf[FLOW_WINDOW];
+	ssize_t n = read(c->fd, buf, c->len < sizeof(buf) ? c->len : sizeof(buf));
+
+	if (n < 0)
+		return -errno;
+	bytes_add(&c->data, buf, (size_t)n);
+	return n;
+}
+
+/* The new end is opened first, so that it reports the hangup of any writer that comes during the reads. */
+ssize_t pipe_read_messages(struct pipe_call *c)
+{
+	_close_ int fresh = c->flags ? open_end(c->fd, O_RDONLY) : -1;
+	char buf[PIPE_BUF];
+	ssize_t n = 1;
+
+	for (int i = 0; i < PARTS && (n = read(c->fd, buf, sizeof(buf))) > 0; i++)
+		messages_add(&c->data, buf, (size_t)n);
+	if (!n && fresh >= 0) {
+		messages_add(&c->data, NULL, 0);
+		c->opened = take_fd(fresh);
+	}
+	return c->data.len ? (ssize_t)c->data.len : -EAGAIN;
+}
+
+ssize_t pipe_write_bytes(struct pipe_call *c)
+{
+	ssize_t n = write(c->fd, c->data.data, c->data.len);
+
+	return n < 0 ? -errno : n;
+}
+
+/* A write of at most PIPE_BUF bytes is atomic, so there are no short writes. */
+ssize_t pipe_write_messages(struct pipe_call *c)
+{
+	const struct bytes *b = &c->data;
+	size_t at = 0, len;
+	int end = c->fd;
+
+	if (pipe_is_path(end)) {
+		end = open_end(end, O_WRONLY);
+		if (end < 0)
+			return end;
+		c->opened = end;
+	}
+	while ((len = messages_first(b->data + at, b->len - at)) > MESSAGE_HEAD && len <= b->len - at) {
+		if (write(end, b->data + at + MESSAGE_HEAD, len - MESSAGE_HEAD) < 0)
+			return at ? (ssize_t)at : -errno;
+		at += len;
+	}
+	return (ssize_t)at;
+}
+
+ssize_t pipe_write_all(struct pipe_call *c)
+{
+	const struct bytes *b = &c->data;
+	int size = fcntl(c->fd, F_GETPIPE_SZ);
+	bool larger = false;
+
+	for (size_t at = 0; at < b->len;) {
+		ssize_t n = write(c->fd, b->data + at, b->len - at);
+
+		if (n > 0)
+			at += (size_t)n;
+		else if (errno != EAGAIN || larger ||
+			 fcntl(c->fd, F_SETPIPE_SZ, size + (int)(b->len - at) + PAGES) < 0)
+			return -EPIPE;
+		else
+			larger = true;
+	}
+	return (ssize_t)b->len;
+}
+
+/* ---- operations that wait for a helper thread ---- */
+
+static ssize_t run_open(struct pipe_call *c)
+{
+	int fd = open_end(c->fd, c->flags);
+
+	c->opened = fd < 0 ? -1 : fd;
+	return fd;
+}
+
+int pipe_reopen(int end, enum pipe_way way, bool both)
+{
+	struct pipe_call c = {.run = run_open,
+			      .flags = both		     ? O_RDWR
+				       : way == PIPE_WRITTEN ? O_WRONLY
+							     : O_RDONLY};
+
+	return (int)pipe_job_run(end, &c);
+}
+
+static int read_all(int from, size_t len, struct bytes *out)
+{
+	_free_ char *buf = malloc(len);
+
+	for (size_t at = 0; at < len;) {
+		ssize_t n = buf ? read(from, buf, len - at) : -1;
+
+		if (n <= 0)
+			return -EIO;
+		bytes_add(out, buf, (size_t)n);
+		at += (size_t)n;
+	}
+	return 0;
+}
+
+static ssize_t run_peek(struct pipe_call *c)
+{
+	_close_ int from = open_end(c->fd, O_RDONLY), copied = -1, copy = -1;
+	int ends[2], size;
+	ssize_t n;
+
+	if (from < 0 || pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+		return from < 0 ? from : -errno;
+	copied = ends[0];
+	copy = ends[1];
+	size = fcntl(from, F_GETPIPE_SZ);
+	if (size > 0)
+		fcntl(copy, F_SETPIPE_SZ, size);
+	n = tee(from, copy, INT_MAX, SPLICE_F_NONBLOCK);
+	if (n < 0)
+		return errno == EAGAIN ? 0 : -errno;
+	return n ? read_all(copied, (size_t)n, &c->data) : 0;
+}
+
+int pipe_unread(int end, struct bytes *out)
+{
+	struct pipe_call c = {.run = run_peek};
+	int err = (int)pipe_job_run(end, &c);
+
+	bytes_add(out, c.data.data, c.data.len);
+	bytes_free(&c.data);
+	return err;
+}
+
+static ssize_t run_count(struct pipe_call *c)
+{
+	int unread = 0;
+
+	return ioctl(c->fd, FIONREAD, &unread) < 0 ? -errno : unread;
+}
+
+bool pipe_drained(int end)
+{
+	return pipe_job_run(end, &(struct pipe_call){.run = run_count}) == 0;
+}
+
+bool pipe_is_locked(int end)
+{
+	return pipe_job_run(end, &(struct pipe_call){.run = run_count}) == -EBUSY;
+}
+
+static ssize_t run_find_reader(struct pipe_call *c)
+{
+	_close_ int other = open_end(c->fd, O_WRONLY);
+
+	return other >= 0 && !(pipe_events(other) & POLLERR);
+}
+
+/* A pipe that stays locked is in use, so it counts as read. */
+bool pipe_is_read(int end)
+{
+	return pipe_job_run(end, &(struct pipe_call){.run = run_find_reader}) != 0;
+}

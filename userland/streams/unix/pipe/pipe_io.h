@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Operations on the pipes that ssi-streams shares with programs. Those that need the pipe's mutex run in a
+ * helper thread (pipe_job.h), and fail with -EBUSY if a program keeps the pipe locked.
+ */
+#ifndef SSI_STREAMS_PIPE_IO_H
+#define SSI_STREAMS_PIPE_IO_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "userland/streams/protocol/saved_state.h"
+#include "userland/streams/unix/pipe/pipe_job.h"
+
+/* ---- operations that do not need the mutex ---- */
+
+bool pipe_is(int fd);
+/* Return whether the application reads or writes this end. */
+enum pipe_way pipe_way(int end);
+/* Return the path of a named pipe, which the caller frees, or NULL for an anonymous pipe. */
+char *pipe_name(int end);
+/* Return an O_PATH descriptor of the pipe, or -errno. */
+int pipe_path(int end);
+bool pipe_is_path(int fd);
+/* Return the current poll events of this end, including POLLOUT. */
+int pipe_events(int end);
+/*
+ * Create a pipe for an application being restored from `p`, with its unread data. pair[0] is the
+ * application's end and pair[1] the endpoint's. Return 0 or -errno.
+ */
+int pipe_make(const struct saved_state *p, int pair[2]);
+
+/* ---- operations that wait for a helper thread ---- */
+
+/*
+ * Reopen the application's end of the pipe, or both ends (O_RDWR) if the application has both. Return the
+ * fd or -errno.
+ */
+int pipe_reopen(int end, enum pipe_way way, bool both);
+/* Copy the unread data of a pipe without consuming it; either end can be passed. Return 0 or -errno. */
+int pipe_unread(int end, struct bytes *out);
+/* Is the pipe empty? */
+bool pipe_drained(int end);
+/* Does any process have the read end open? `end` may be an O_PATH descriptor. */
+bool pipe_is_read(int end);
+/* Does a program keep the pipe locked? */
+bool pipe_is_locked(int end);
+
+/* ---- the `run` functions of struct pipe_call; each returns a byte count or -errno ---- */
+
+/* Read at most `len` bytes into `data`. */
+ssize_t pipe_read_bytes(struct pipe_call *c);
+/*
+ * Read into `data` as messages of at most PIPE_BUF bytes. If `flags` is set and the pipe has no writer, add
+ * an empty message, and set `opened` to a new read end that does not report this hangup.
+ */
+ssize_t pipe_read_messages(struct pipe_call *c);
+/* Write as much of `data` as fits. */
+ssize_t pipe_write_bytes(struct pipe_call *c);
+/*
+ * Write the complete messages in `data`, up to the first empty one. If `fd` is an O_PATH descriptor, set
+ * `opened` to a new write end first.
+ */
+ssize_t pipe_write_messages(struct pipe_call *c);
+/* Write all of `data`, enlarging the pipe if necessary. */
+ssize_t pipe_write_all(struct pipe_call *c);
+
+#endif

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Reads the options from the description of an application that another supervisor has started. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/app/options/opts_int.h"
+
+void opts_take_settings(struct run_opts *o, json_t *from)
+{
+	json_decref(o->settings);
+	json_decref(o->unit_limits);
+	o->settings = json_incref(json_object_get(from, "settings"));
+	o->unit_limits = json_incref(json_object_get(from, "unit_limits"));
+}
+
+static char **strings(json_t *list, int *n)
+{
+	size_t i, count = json_array_size(list);
+	char **out = calloc(count + 1, sizeof(*out));
+
+	for (i = 0; out && i < count; i++)
+		out[i] = strdup(json_string_value(json_array_get(list, i)) ?: "");
+	if (n)
+		*n = (int)count;
+	return out;
+}
+
+static bool has_flag(json_t *flags, const char *flag)
+{
+	for (size_t i = 0; i < json_array_size(flags); i++)
+		if (strcmp(json_string_value(json_array_get(flags, i)) ?: "", flag) == 0)
+			return true;
+	return false;
+}
+
+int opts_from_json(struct run_opts *o, json_t *desc)
+{
+	const char *name = NULL, *cwd = "/", *data_node = "";
+	json_t *cmd = NULL, *data = NULL, *flags = NULL;
+	int uid = 0, gid = 0;
+
+	if (json_unpack(desc, "{s:s s?s s:o s?o s?s s?o s?i s?i}", "name", &name, "cwd", &cwd, "cmd", &cmd,
+			"data", &data, "data_node", &data_node, "flags", &flags, "uid", &uid, "gid",
+			&gid) < 0 ||
+	    !opts_full_name_ok(name) || !json_is_array(cmd))
+		return -EPROTO;
+	memcpy(o->name, name, strlen(name) + 1);
+	snprintf(o->cwd, sizeof(o->cwd), "%s", cwd);
+	o->uid = (uid_t)uid;
+	o->gid = (gid_t)gid;
+	o->detach = has_flag(flags, "detached");
+	o->standby = has_flag(flags, "standby");
+	o->ipc_host = has_flag(flags, "ipc-host");
+	o->source_node = has_flag(flags, "source-node");
+	o->local_tcp = has_flag(flags, "local-tcp") ? LOCAL_TCP_AUTO : LOCAL_TCP_PLAIN;
+	if (has_flag(flags, "local-tcp-spin"))
+		o->local_tcp = LOCAL_TCP_SPIN;
+	o->calls_all = has_flag(flags, "calls-all");
+	o->follows = has_flag(flags, "follows");
+	o->service = has_flag(flags, "service");
+	o->recorded = field_true(desc, "record");
+	o->share = strchr(name, '@');
+	json_decref(o->rules);
+	o->rules = json_incref(json_object_get(desc, "rules"));
+	opts_take_settings(o, desc);
+	o->image = json_incref(json_object_get(desc, "image"));
+	snprintf(o->hostname, sizeof(o->hostname), "%s", field_text(desc, "hostname"));
+	o->by_client = has_flag(flags, "by-client");
+	o->weight = (int)field_int(desc, "weight");
+	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
+	o->cmd = strings(cmd, NULL);
+	o->data = strings(data, &o->n_data);
+	health_from_json(&o->health, json_object_get(desc, "health"));
+	return o->cmd && o->data ? 0 : -ENOMEM;
+}

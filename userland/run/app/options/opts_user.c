@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Resolves --user and --groups with this node's user database. */
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/options/opts_int.h"
+
+#define GROUPS_MAX 1024
+
+static bool find_group(const char *name, gid_t *gid)
+{
+	const struct group *group = getgrnam(name);
+
+	*gid = group ? group->gr_gid : (gid_t)opts_number(name, INT_MAX);
+	if (*gid == (gid_t)-1)
+		log_err("unknown group '%s'; `getent group` lists the groups", name);
+	return *gid != (gid_t)-1;
+}
+
+/* Returns the user's groups and those of --groups, or NULL. */
+static char *groups_text(const struct run_opts *o)
+{
+	_free_ char *further = strdup(field_text(o->settings, "groups")), *text = NULL;
+	gid_t list[GROUPS_MAX];
+	int n = GROUPS_MAX;
+	size_t size;
+	FILE *f;
+
+	if (getgrouplist(o->user, o->gid, list, &n) < 0)
+		n = GROUPS_MAX;
+	for (char *rest = further, *name; n < GROUPS_MAX && (name = strsep(&rest, ","));)
+		if (*name && !find_group(name, &list[n++]))
+			return NULL;
+	f = open_memstream(&text, &size);
+	if (!f)
+		return NULL;
+	for (int i = 0; i < n; i++)
+		fprintf(f, "%s%u", i ? "," : "", list[i]);
+	fclose(f);
+	return take_ptr(text);
+}
+
+int opts_resolve_user(struct run_opts *o)
+{
+	static char login[LOGIN_NAME_MAX];
+	const char *user = o->user ?: json_object_get(o->settings, "groups") ? "0" : NULL, *group;
+	const struct passwd *pw;
+	_free_ char *name = NULL;
+
+	o->uid = getuid();
+	o->gid = getgid();
+	if (!user)
+		return 0;
+	name = must(strndup(user, strcspn(user, ":")));
+	group = strchr(user, ':');
+	pw = getpwnam(name) ?: getpwuid((uid_t)opts_number(name, INT_MAX));
+	if (!pw) {
+		log_err("unknown user '%s'; `getent passwd` lists the users", name);
+		return -1;
+	}
+	o->uid = pw->pw_uid;
+	o->gid = pw->pw_gid;
+	snprintf(login, sizeof(login), "%s", pw->pw_name);
+	o->user = login;
+	o->home = must(strdup(pw->pw_dir));
+	o->shell = must(strdup(pw->pw_shell));
+	if (group && !find_group(group + 1, &o->gid))
+		return -1;
+	o->groups = groups_text(o);
+	return o->groups ? 0 : -1;
+}

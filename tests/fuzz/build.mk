@@ -41,6 +41,9 @@ $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_ima
 	ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,page_counts,ckpt/criu/page_counts.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,capabilities,$(patsubst %,ckpt/task/%.c,attributes capabilities remote state state_file) ckpt/criu/criu_files.c \
+	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c \
+	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/running_fds.c \
 	userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)

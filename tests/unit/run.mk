@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc userland/run/app/options/opts.c userland/run/base/env_file.c \
-	userland/run/app/options/health_spec.c userland/run/app/options/settings.c userland/run/image/options.c \
-	userland/run/image/podman_options.c userland/run/app/options/volume_option.c,-ljansson)
+$(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc $(wildcard userland/run/app/options/*.c) \
+	userland/run/base/env_file.c userland/run/image/options.c userland/run/image/podman_options.c,-ljansson)
 $(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
 $(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
 	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \
@@ -21,7 +20,8 @@ $(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/n
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c userland/netd/host/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc ckpt/memory/reserved.c \
-	ckpt/criu/page_counts.c ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-ljansson)
+	$(patsubst %,ckpt/task/%.c,attributes capabilities remote state state_file) \
+	ckpt/criu/criu_files.c ckpt/criu/page_counts.c ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-ljansson)
 $(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths.c ckpt/criu/terminals.c \
 	ckpt/files/owners.c ckpt/proc/files.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/proc/fds.c,-ljansson)

@@ -12,6 +12,7 @@
 
 extern "C" {
 #include "ckpt/criu/fixups.h"
+#include "ckpt/task/tasks.h"
 }
 
 #define GB    (1ULL << 30)
@@ -142,6 +143,51 @@ TEST_F(PageCounts, Damaged)
 	damaged(name(top, "pagemap", 2), [&] { ckpt_page_counts_patch(top.c_str()); });
 	put(name(top, "pagemap", 2), newer.substr(0, newer.size() - 1));
 	EXPECT_EQ(-EPROTO, ckpt_page_counts_patch(top.c_str()));
+}
+
+/* ---- capabilities of confined threads ---- */
+
+class Capabilities : public PatchedImages {
+      protected:
+	static string core(const string &creds)
+	{
+		return image(KIND_CORE, {fields({{1, 1}}) + inner(5, fields({{1, 9}}) + inner(10, creds))});
+	}
+	string patched(int tid, const string &before)
+	{
+		put(top + "/tasks", "thread 5 5 capprm=1ff00000401 capeff=400\nthread 6 5\n");
+		put(name(top, "core", tid), before);
+		EXPECT_EQ(0, ckpt_capabilities_patch(top.c_str()));
+		return got(name(top, "core", tid));
+	}
+	const string uid = fields({{1, 33}}), profile = inner(15, "named");
+	const string reduced = fields({{10, 0x400}, {10, 0}, {11, 0}, {11, 0}});
+};
+
+TEST_F(Capabilities, ConfinedThreadGetsTheSetsOfTheSnapshot)
+{
+	const string whole = core(uid + profile + fields({{10, 0x401}, {10, 0x1ff}, {11, 0x400}, {11, 0}}));
+
+	EXPECT_EQ(whole, patched(5, core(uid + reduced + profile)));
+	EXPECT_EQ(whole, patched(5, whole));
+}
+
+TEST_F(Capabilities, OtherThreadsAreUnchanged)
+{
+	const string confined = core(uid + reduced + profile);
+
+	EXPECT_EQ(core(uid + reduced), patched(5, core(uid + reduced))) << "no profile";
+	EXPECT_EQ(confined, patched(6, confined)) << "unknown sets";
+	EXPECT_EQ(confined, patched(7, confined)) << "not in the snapshot";
+}
+
+TEST_F(Capabilities, Damaged)
+{
+	patched(5, core(uid + reduced + profile));
+	damaged(name(top, "core", 5), [&] { ckpt_capabilities_patch(top.c_str()); });
+	put(name(top, "core", 5), core(uid + reduced + profile));
+	put(top + "/tasks", "thread five\n");
+	EXPECT_EQ(-EPROTO, ckpt_capabilities_patch(top.c_str()));
 }
 
 /* ---- threads blocked in poll() ---- */

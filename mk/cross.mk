@@ -11,6 +11,9 @@ cross-tools:
 	$(Q)scripts/need-tools $(O)/cross-tools gcc-aarch64-linux-gnu $(CROSS_LIBRARIES:%=%:$(ARCH))
 $(O)/flags: | cross-tools
 
+# char is unsigned by default on arm64, and the unit tests run only on amd64.
+CFLAGS += -fsigned-char
+
 $(call prog_static,held-registers,tests/vm/support/held_registers.c)
 
 # The kernel modules, their tests and the measurement of the TSC exist only for amd64.

@@ -45,6 +45,7 @@ for node in n1 n2 n3; do
 	step "$node: ${install[$node]}"
 	booted $node
 	on $node rm /etc/netssi/netd.conf
+	on $node umount -l /etc/systemd/system # the test cluster keeps it in /var/lib/netssi, which a purge empties
 	files $node >"$TMP/$node"
 	on $node sh -c "${install[$node]}"
 	assert_eq "$(on $node systemctl is-enabled netd)" enabled
@@ -87,5 +88,28 @@ for node in n1 n2 n3; do
 	on $node sh -c "${remove[$node]}"
 	assert_eq "$(files $node | comm -13 "$TMP/$node" -)" '' "leftover files"
 	assert_fails 1 on $node pgrep -x netd
+	assert_eq "$(on $node systemctl list-units --no-legend 'netssi*' 'netd*')" '' "leftover units"
 done
+
+for node in n2 n3; do
+	step "$node: a package takes over the tar archive's installation"
+	on $node sh -c "${install[n1]}"
+	on $node sh -c 'echo /usr/lib/netssi/libold.so | tee /usr/lib/netssi/libold.so >>/usr/lib/netssi/setup/files'
+	on $node sh -c "${install[$node]}"
+	refuses $node '/tmp/netssi-*/uninstall' 'not installed from the tar archive'
+	on $node netctl init
+	on $node netctl leave --force
+	on $node sh -c "${remove[$node]/--purge/--remove}"
+	assert_eq "$(files $node | comm -13 "$TMP/$node" - | grep -v '\.wants/netd')" '' "leftover files"
+done
+
+step "the purge of a removed package spares another installation, and the archive purges a removed one"
+on n2 sh -c "${install[n1]}"
+on n2 netctl init
+keys=$(on n2 sh -c 'cksum /etc/netssi/*')
+on n2 dpkg --purge netssi
+assert_eq "$(on n2 sh -c 'cksum /etc/netssi/*')" "$keys"
+assert_eq "$(on n2 systemctl is-enabled netd)" enabled
+on n2 sh -ec 'netctl leave --force; /usr/lib/netssi/setup/uninstall; getent group netssi; /tmp/netssi-*/uninstall --purge'
+assert_fails 2 on n2 getent group netssi
 count_end

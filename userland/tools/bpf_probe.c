@@ -14,6 +14,7 @@
 
 #include <ssi/dip.h>
 
+#include "userland/lib/kernel/lsm.h"
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/loaders/bpf_log.h"
 #include "userland/lib/loaders/light_skeleton.h"
@@ -115,6 +116,8 @@ int main(void)
 
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");
-	PROBE(unix_access, "warn", "only file permissions separate the UNIX sockets of different home nodes");
+	if (lsm_runs_bpf()) /* otherwise `netctl check` has a better remedy */
+		PROBE(unix_access, "warn",
+		      "only file permissions separate the UNIX sockets of different home nodes");
 	return 0;
 }

@@ -246,13 +246,15 @@ static void check_criu(json_t *list)
 
 static void check_memory(json_t *list)
 {
-	bool works = write_tracking_works() || soft_dirty_works();
+	static const char *const text[2][2] = {
+		{"the kernel does not track dirty pages", "the kernel tracks only private memory, so "
+							  "migration copies shared memory during the freeze"},
+		{"the kernel tracks only large mappings, so migration copies small ones during the freeze",
+		 "the kernel tracks writes, so migration copies memory before the freeze"},
+	};
+	const bool writes = write_tracking_works(), soft_dirty = soft_dirty_works();
 
-	add(list, "memory", verdict(works, "warn"),
-	    write_tracking_works() ? "the kernel tracks writes, so migration copies memory before the freeze"
-	    : works ? "the kernel tracks only private memory, so migration copies shared memory during the "
-		      "freeze"
-		    : "the kernel does not track dirty pages",
+	add(list, "memory", verdict(writes || soft_dirty, "warn"), text[writes][soft_dirty],
 	    "optional: use Linux 6.11 or later with CONFIG_USERFAULTFD; without it, "
 	    "migration copies all memory while the program is frozen");
 }

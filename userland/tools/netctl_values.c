@@ -379,7 +379,7 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_VOLUME:
 		return is_app(text) && !strchr(text, '@')
 			       ? NULL
-			       : "volume names consist of letters, digits, '.', '_' and '-'";
+			       : "volume names consist of 1 to 63 letters, digits, '.', '_' and '-'";
 	case VALUE_SERVICE:
 		return is_app(text) && !strchr(text, '@') ? NULL
 							  : "service names consist of letters, digits, '.', "

@@ -69,7 +69,7 @@ static int check_blank(const char *device)
 	int fd;
 
 	if (stat(device, &st) < 0 || !S_ISBLK(st.st_mode))
-		return fail("%s is not a block device", device);
+		return fail("%s is not a block device; `lsblk -p` lists them", device);
 	fd = open(device, O_RDONLY | O_EXCL | O_CLOEXEC);
 	if (fd < 0)
 		return fail("cannot use %s: %m", device);

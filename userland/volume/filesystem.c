@@ -52,6 +52,16 @@ static int unmount(int root)
 		       : 0;
 }
 
+/* With -a alone, cp ignores extended attributes that it cannot copy. */
+static int copy_files(const char *from)
+{
+	if (!tool_status(WORDS("cp", "-a", "-H", "--preserve=xattr", "--sparse=auto", "--", from, CONTENT)))
+		return 0;
+	return strstr(tool_last_line(), strerror(ENOSPC))
+		       ? fail("the files of %.128s do not fit; use a larger --size", from)
+		       : fail("cp failed: %s", tool_last_line());
+}
+
 int filesystem_fill(const char *device, const char *from)
 {
 	_close_ int root = mount_privately(device);
@@ -60,11 +70,7 @@ int filesystem_fill(const char *device, const char *from)
 		return -1;
 	if (!*from && mkdir(CONTENT, 0755) < 0)
 		return fail("cannot create a directory in the file system: %m");
-	/* With -a alone, cp ignores extended attributes that it cannot copy. */
-	if (*from &&
-	    tool_run(WORDS("cp", "-a", "-H", "--preserve=xattr", "--sparse=auto", "--", from, CONTENT)))
-		return -1;
-	return unmount(take_fd(root));
+	return *from && copy_files(from) ? -1 : unmount(take_fd(root));
 }
 
 int filesystem_grow(const char *device, uint64_t bytes)

@@ -56,7 +56,7 @@ static int check_source(const char *dir)
 	if (!*dir)
 		return 0;
 	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-		return fail("%s is not a directory", dir);
+		return fail("%s is not a directory; --from must name one on the node of the first copy", dir);
 	return data_user_find(dir, &user) ? fail("%s: %s; stop that process first", dir, user.reason) : 0;
 }
 

@@ -53,6 +53,11 @@ int tool_status(const char *const *argv)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
 }
 
+const char *tool_last_line(void)
+{
+	return last_line;
+}
+
 int tool_run(const char *const *argv)
 {
 	return tool_status(argv) ? fail("%s failed: %s", *argv, last_line) : 0;

@@ -22,6 +22,8 @@ __attribute__((format(printf, 1, 2))) int fail(const char *fmt, ...);
 /* Returns the exit status, and prints nothing. */
 int tool_status(const char *const *argv);
 int tool_run(const char *const *argv);
+/* Returns the last line that the latest program printed. */
+const char *tool_last_line(void);
 int replace_symlink(const char *target, const char *path);
 
 /* ---- drbd.c ---- */

@@ -22,7 +22,8 @@ refuses 'size is missing' n1 netctl volume create db
 refuses 'out of range' n1 netctl volume create db --size 1M
 refuses 'too few nodes' n1 netctl volume create db --size 1T
 refuses 'n3: the kernel has no DRBD module' n1 netctl volume create db --size 16M --nodes n1,n3
-refuses 'No space left' n1 netctl volume create db --size 16M --copies 1 --from /usr/bin
+refuses 'do not fit; use a larger --size' n1 netctl volume create db --size 16M --copies 1 --from /usr/bin
+refuses "there is no node 'n9'" n1 netctl volume create db --size 16M --nodes n1,n9
 refuses 'there is no volume db' n1 netctl service add db --volume db:/srv/db -- true
 assert no_files n1 db
 assert_match "$(on n3 netctl check -j || :)" 'no DRBD module'
@@ -33,6 +34,9 @@ on n1 sh -c 'install -d -o nobody -m 750 /srv/old; cd /srv/old; echo text >file;
 on n1 netctl volume create db --size 32M --from /srv/old
 assert_eq "$(nodes_of db)" "n1 n2"
 assert_eq "$(on n2 netctl export | grep volume | on n2 netctl -f - | grep -c unchanged)" 1
+assert_eq "$(on n1 netctl volume create db --size 32M --nodes n2,n1)" unchanged
+refuses 'has no copy at n1:/dev/vdz' n1 netctl volume create db --size 32M --nodes n1:/dev/vdz,n2
+refuses 'exists with --copies 2' n1 netctl volume create db --size 32M --copies 1
 
 step "a plain application starts on either copy, and sees what the last one wrote without a sync"
 assert_eq "$(on n1 ssi-run --volume db:/srv/db sh -c "$describe; echo unsynced >last" /srv/db)" "$(on n1 sh -c "$describe" /srv/old)"
@@ -93,7 +97,7 @@ on n1 curl -s http://127.0.0.1:9466/metrics >"$TMP/metrics"
 assert grep -x 'netssi_volume_used_percent{volume="db"} 9.' "$TMP/metrics"
 assert grep -x 'netssi_volume_copies_current{volume="db"} 2' "$TMP/metrics"
 refuses 'cannot shrink' n1 netctl volume grow db --size 16M
-refuses 'room for only' n1 netctl volume grow db --size 1T
+refuses 'room for only.*; free space' n1 netctl volume grow db --size 1T
 on n2 chattr +a "$(image db)" # the check for space passes, but the allocation fails
 flushes_begin n2
 refuses 'keeps its size, because n2' n1 netctl volume grow db --size 160M
@@ -114,7 +118,7 @@ on n1 netctl resume n2
 on n1 netctl signal ballast KILL
 assert_eq "$(nodes_of db)" "n1 n2"
 assert_match "$(on n1 netctl migrate db n3 --dry-run 2>&1)" 'n3 would first get a copy.*only one copy is current'
-on n1 netctl migrate db n3
+assert_match "$(on n1 netctl migrate db n3 2>&1)" 'copying the volume.*new copy of the volume on n3 replaces the copy on n2'
 wait_healthy db
 assert_eq "$(nodes_of db)" "n3 n1"
 wait_for "n2 erases its copy" 10 slowly no_files n2 db

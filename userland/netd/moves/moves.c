@@ -22,6 +22,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/port_ring.h"
+#include "userland/netd/sets/volume_table.h"
 
 #define PROGRESS_MS	1000
 #define REMOVAL_MS	2000
@@ -37,10 +38,13 @@ struct move_watch {
 };
 
 /* Build a progress event for clients that wait for the migration. */
-static json_t *step_event(const struct move_value *m)
+static json_t *step_event(struct netd *n, const char *app, const struct move_value *m)
 {
+	const struct volume_value *v = volume_of(volume_of_app(&n->sets, app));
 	char round[16];
 
+	if (m->step == MOVE_PREPARED && v && (v->mirror.node != m->dst || v->phase != VOLUME_MIRRORED))
+		return json_pack("{ss ss}", "what", "move", "step", "volume");
 	if (m->step != MOVE_PREPARED || !m->round)
 		return json_pack("{ss ss}", "what", "move", "step", move_step_name(m->step));
 	snprintf(round, sizeof(round), "round %u", m->round);
@@ -60,7 +64,7 @@ static void move_changed(void *arg, const struct kddm_object *obj)
 	ctl_publish(n->ctl, "move", move_list_entry(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
-			ctl_event(w->request, step_event(&m));
+			ctl_event(w->request, step_event(n, app, &m));
 	if (m.src == self)
 		move_source_record_changed(n, app, &m);
 	if (m.dst == self)

@@ -51,6 +51,8 @@ static json_t *read_copy(struct netd *n, const char *text, struct volume_copy *c
 	_free_ char *node = must(strndup(text, strcspn(text, ":")));
 
 	*copy = (struct volume_copy){.node = member_find(n->member, node)};
+	if (!copy->node)
+		return answer_error("`netctl nodes` lists the nodes", "there is no node '%s'", node);
 	if (!member_alive(n->member, copy->node) || member_witness(n->member, copy->node))
 		return answer_error("choose a node that is up and not a witness; see `netctl nodes`",
 				    "node '%s' cannot hold a copy", node);
@@ -114,12 +116,38 @@ static json_t *choose_nodes(struct command *c, struct volume_value *v)
 	return answer_error("add or resume a node, or use --copies 1", "too few nodes can hold a copy");
 }
 
-static json_t *compare_existing(const struct volume_value *v, const struct volume_value *wanted)
+/* `text` is NODE or NODE:DEVICE. */
+static bool has_copy(struct netd *n, const struct volume_value *v, const char *text)
 {
-	if (v->bytes != wanted->bytes || v->copies != wanted->copies ||
-	    (*wanted->from && strcmp(v->from, wanted->from) != 0))
+	const char *colon = strchr(text, ':');
+	_free_ char *node = must(strndup(text, strcspn(text, ":")));
+	const struct volume_copy *copy = volume_copy_on(v, member_find(n->member, node));
+
+	return copy && copy->node && !strcmp(copy->device, colon ? colon + 1 : "");
+}
+
+/* A migration exchanges the roles of the copies, so the order of --nodes does not count. */
+static json_t *compare_existing(struct command *c, const struct volume_value *v,
+				const struct volume_value *wanted)
+{
+	json_t *nodes = json_object_get(c->args, "nodes");
+
+	if (v->bytes != wanted->bytes)
 		return answer_error("choose another name, or use `netctl volume grow`",
-				    "it exists with another size, number of copies or source");
+				    "it exists with a size of %llu MiB", (unsigned long long)v->bytes >> 20);
+	if (v->copies != wanted->copies)
+		return answer_error("choose another name; the number of copies cannot change",
+				    "it exists with --copies %u", v->copies);
+	if (*wanted->from && strcmp(v->from, wanted->from) != 0)
+		return answer_error("choose another name", "it exists, and was not created from %s",
+				    wanted->from);
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const char *text = json_string_value(json_array_get(nodes, i)) ?: "";
+
+		if (!has_copy(c->netd, v, text))
+			return answer_error("choose another name, or use `netctl volume move`",
+					    "it exists, and has no copy at %s", text);
+	}
 	return NULL;
 }
 
@@ -140,7 +168,7 @@ static json_t *edit_create(struct command *c, struct volume_value *v)
 		return answer_error("use an absolute path of at most 511 characters", "--from is not valid");
 	strcpy(fresh.from, from);
 	if (v->id)
-		return compare_existing(v, &fresh);
+		return compare_existing(c, v, &fresh);
 	if (fresh.number == VOLUME_FIRST + VOLUMES_MAX)
 		return answer_error("delete a volume first", "the cluster already has %d volumes",
 				    VOLUMES_MAX);
@@ -254,8 +282,8 @@ static void on_probed(void *arg, int status, json_t *answer)
 		proceed(c);
 	else
 		finish(c,
-		       answer_error(NULL, "%s: %s", member_name(c->netd->member, c->probed[0]),
-				    answer_why(status, answer)),
+		       answer_error(field_string(answer, "remedy"), "%s: %s",
+				    member_name(c->netd->member, c->probed[0]), answer_why(status, answer)),
 		       false);
 }
 
@@ -445,8 +473,9 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 			nodes[count++] = copy->node;
 	}
 	if (!count)
-		ctl_fail(r, CTL_FAILED, SEE_VOLUMES, "%s has no usable copy of volume %s",
-			 named ?: "the cluster", field_text(args, "volume"));
+		ctl_fail(r, CTL_FAILED, "start or repair a node that has a copy; " SEE_VOLUMES,
+			 "%s has no usable copy of volume %s", named ?: "the cluster",
+			 field_text(args, "volume"));
 	else if (count > 1 && volume_is_doubtful(n, v))
 		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
 			 "either copy may be the current one");

@@ -33,8 +33,10 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	if (result->failure)
 		peer_call_answer(p->call, answer_error(NULL, "%s", volume_failure(result)));
 	else if (room < p->bytes)
-		peer_call_answer(p->call, answer_error(NULL, "there is room for only %lld of %lld MiB",
-						       room >> 20, p->bytes >> 20));
+		peer_call_answer(p->call, answer_error("free space in " VOLUME_STATE_DIR
+						       ", enlarge the block device, or use a smaller size",
+						       "there is room for only %lld of %lld MiB", room >> 20,
+						       p->bytes >> 20));
 	else
 		peer_call_answer(p->call, json_pack("{sI}", "room", room));
 }

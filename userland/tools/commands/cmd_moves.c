@@ -73,6 +73,7 @@ static const char *step_text(const char *step)
 	static const struct {
 		const char *step, *text;
 	} texts[] = {
+		{"volume", "copying the volume to the target; `netctl volumes` shows the progress"},
 		{"prepared", "both nodes are ready"},
 		{"image-complete", "application frozen, state transferred"},
 		{"flipped", "switchover complete, running on the target node"},

@@ -111,8 +111,9 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 
 	if (!is_new || !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
 		return print_error(EXIT_FAILED, "the cluster keeps trying; see `netctl volumes`",
-				   "volume %s is %s: %s", c->arg[0], field_text(row, "state"),
-				   field_text(row, "problem"));
+				   "volume %s %sis %s: %s", c->arg[0],
+				   c->command == &cmd_volume_grow ? "has grown, but " : "",
+				   field_text(row, "state"), field_text(row, "problem"));
 	r = print_error(EXIT_FAILED, NULL, "cannot create volume %s: %s", c->arg[0],
 			field_text(row, "problem"));
 	row = NULL;

@@ -3,6 +3,7 @@
 #include "move_source.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/volumes/volumes.h"
 
@@ -53,14 +54,27 @@ static enum step_failure on_no_room(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
+static void note_replacement(struct move_source *s, const struct volume_value *v)
+{
+	char text[192];
+
+	snprintf(text, sizeof(text), "a new copy of the volume on %s replaces the copy on %s",
+		 move_source_target(s), member_name(s->netd->member, v->mirror.node ?: v->owner.node));
+	note(s, text, "`netctl volumes` shows the copies");
+}
+
 static bool on_room(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	const struct volume_value *v = volume_of_source(s);
 	char size[32], text[320];
 
-	if (!answer || !v || s->how != MOVE_DRY_RUN)
+	if (!answer || !v)
 		return true;
+	if (s->how != MOVE_DRY_RUN) {
+		note_replacement(s, v);
+		return true;
+	}
 	print_bytes((double)v->bytes, size, sizeof(size));
 	snprintf(text, sizeof(text),
 		 "%s would first get a copy of the volume: up to %s, or %llu s at 100 MB/s%s",

@@ -187,20 +187,27 @@ static void restore_held(void)
 	ckpt_open_free(all);
 }
 
+static void restore_scheduling(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+
+	ckpt_resumed(pids, migration.dir);
+}
+
 static void on_resumed(void)
 {
-	_free_ pid_t *pids = NULL;
-
 	worker_stop(&migration.holder);
 	migrate_takeover_end();
 	run.state = RUN_RUNNING;
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
 	data_gate_open();
-	/* Reply first, because packets stay queued until netd knows that the application runs. */
+	/* A migration replies first, because packets stay queued until netd knows that the application runs. */
+	if (migration.terms.from_checkpoint)
+		restore_scheduling();
 	migrate_answer_ok(json_pack("{si si ss}", "pid", run.pid, "main", run.main_pid, "home", run.home));
-	pids = migrate_pids();
-	ckpt_resumed(pids, migration.dir);
+	if (!migration.terms.from_checkpoint)
+		restore_scheduling();
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
 	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.terms.from_checkpoint);
 	app_signals_release();

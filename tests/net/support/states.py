@@ -659,6 +659,8 @@ def credentials():
 def unix():
     """A listening UNIX socket with a path, and a connected client."""
     os.makedirs("/run/state-unix", exist_ok=True)
+    if os.path.exists("/run/state-unix/socket"):  # the case `more` leaves it behind
+        os.unlink("/run/state-unix/socket")
     server = socket.socket(socket.AF_UNIX)
     server.bind("/run/state-unix/socket")
     server.listen()
@@ -892,16 +894,33 @@ def sandbox_ipc():
     yield from unchanged(lambda: asleep(child))
 
 
-def many():
-    """The most revealing cases, combined in one program."""
-    cases = [case() for case in (daemon, adopted, job, continued, pending, deleted_directory, lock_flock, terminal, pager, no_descriptors,
-                                 credentials, pairs, closed_pair, senders, udp, groups, ipc, sandbox_network)]
+# ---- Combinations, which save migrations. Together they have every case that is not refused. ----
+
+
+def combined(*kinds):
+    cases = [kind() for kind in kinds]
     for case in cases:
         next(case)
     while True:
         yield
         for case in cases:
             next(case)
+
+
+def many():
+    """The most revealing cases."""
+    return combined(daemon, adopted, job, continued, pending, deleted_directory, lock_flock, terminal, pager, no_descriptors,
+                    credentials, pairs, closed_pair, senders, udp, groups, ipc, sandbox_network)
+
+
+def more():
+    return combined(children, session, zombie, sandbox_user, sandbox_ipc, memory, watches, deleted, lock_posix, shared_read, lease,
+                    pipes, unix, tcp_idle, tcp_queued, tcp_half_closed, tcp_waiting, posix_shm, threads)
+
+
+def rest():
+    """The cases that would disturb those of `many` and `more`."""
+    return combined(alone, late_daemon, lock_ofd, timers, attributes)
 
 
 def main():

@@ -110,6 +110,19 @@ says n2 'right, [1-9]' || fail "$(on n2 cat /run/netssi/log/places.log)"
 on n2 netctl signal places KILL
 wait_get n3 apps length 1 20
 
+step "CRIU waits for a process that cannot be stopped, and the error says so"
+on n1 sh -ec 'truncate -s 8M /tmp/fs; mkfs.ext4 -q /tmp/fs; mount -o loop /tmp/fs /mnt; fsfreeze --freeze /mnt'
+on n1 ssi-run --detach --name blocked python3 -Sc 'import os; ballast = b"x" * (16 << 20); os.mkdir("/mnt/x")'
+wait_for "the blocked call" 20 on n1 sh -c 'grep -q percpu_rwsem_wait /proc/$(pgrep -x python3)/wchan'
+on n3 netctl set pause_ms 4000
+assert_fails 1 on n3 netctl migrate blocked n2 2>"$TMP/out"
+assert_match "$(cat "$TMP/out")" 'pre-copy failed: CRIU made no progress for 4.0 s in the kernel function do_wait'
+on n3 netctl set pause_ms 30000
+on n1 fsfreeze --unfreeze /mnt
+wait_get n3 apps length 1 20
+assert on n1 test -d /mnt/x
+nothing_left n1 n2
+
 step "the target node fails during pre-copy"
 on n3 netctl migrate redis-server n2 >"$TMP/out" 2>&1 &
 move=$!

@@ -25,6 +25,7 @@ static struct {
 	bool gives_up;	       /* the operation is being aborted */
 	unsigned int idle_ms;
 	unsigned long long worked; /* CRIU's CPU time in clock ticks */
+	char verdict[160];	   /* why the watchdog has killed CRIU, or "" */
 } stuck;
 
 /* Returns CRIU's CPU time, which increases as long as CRIU makes progress. */
@@ -33,6 +34,20 @@ static unsigned long long cpu_ticks(pid_t criu)
 	struct procfs_stat stat = procfs_stat(criu);
 
 	return criu ? stat.user_ticks + stat.system_ticks : 0;
+}
+
+/* The kernel function tells a hung disk from a lock or from a thread that does not stop. */
+static void kill_criu(pid_t criu)
+{
+	_procfs_ struct procfs wchan = procfs_open(criu, "wchan");
+	const bool known = criu && procfs_next_line(&wchan) && strcmp(wchan.line, "0") != 0;
+
+	snprintf(stuck.verdict, sizeof(stuck.verdict),
+		 "CRIU made no progress for %.1f s%s%.64s, and was killed", (double)stuck.idle_ms / 1000,
+		 known ? " in the kernel function " : "", known ? wchan.line : "");
+	log_err("%s: %s", run.opts.name, stuck.verdict);
+	stuck.limit_ms = 0;
+	space_kill_workers(&run.space, SIGKILL);
 }
 
 static void check_progress(struct timer *t)
@@ -54,12 +69,13 @@ static void check_progress(struct timer *t)
 	loop_timer(t, POLL_MS);
 	if (stuck.idle_ms + WAKE_MS == stuck.limit_ms)
 		space_kill_workers(&run.space, SIGCONT);
-	if (stuck.idle_ms < stuck.limit_ms)
-		return;
-	log_err("%s: CRIU has made no progress for %.1f s; killing it", run.opts.name,
-		(double)stuck.idle_ms / 1000);
-	stuck.limit_ms = 0;
-	space_kill_workers(&run.space, SIGKILL);
+	if (stuck.idle_ms >= stuck.limit_ms)
+		kill_criu(criu);
+}
+
+const char *migrate_why_criu_ended(void)
+{
+	return *stuck.verdict ? stuck.verdict : "CRIU exited unexpectedly";
 }
 
 void migrate_set_watchdog(unsigned int limit_ms, bool gives_up)
@@ -68,6 +84,8 @@ void migrate_set_watchdog(unsigned int limit_ms, bool gives_up)
 
 	if (limit_ms && stuck.limit_ms && stuck.gives_up)
 		return;
+	if (limit_ms)
+		stuck.verdict[0] = '\0';
 	stuck.gives_up = gives_up;
 	stuck.limit_ms = limit_ms / POLL_MS * POLL_MS;
 	stuck.idle_ms = 0;

@@ -362,6 +362,8 @@ void migrate_thaw_after_kill(void);
  */
 #define MIGRATE_UNDO_MS 2000 /* watchdog limit during an abort */
 void migrate_set_watchdog(unsigned int limit_ms, bool gives_up);
+/* Describes the end of a CRIU that has exited without a result since the watchdog was last armed. */
+const char *migrate_why_criu_ended(void);
 
 /* ---- restore.c: target ---- */
 

@@ -116,7 +116,7 @@ static void on_round_exit(void)
 {
 	if (migration.phase != MIGRATE_NONE)
 		fail_round("try again", migration.phase == SOURCE_ABORTED ? "the operation was aborted"
-									  : "CRIU exited unexpectedly");
+									  : migrate_why_criu_ended());
 }
 
 static int start_round(json_t *args)

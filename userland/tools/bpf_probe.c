@@ -92,6 +92,16 @@ static void request_log(struct bpf_loader_ctx *loader)
 		report(#name, err, __VA_ARGS__);                  \
 	} while (0)
 
+/* Without the BPF security module, `netctl check` reports the same loss with a better remedy. */
+static void probe_unix_access(void)
+{
+	const int err = load("unix_access", unix_access__elf_bytes);
+
+	if (!err || lsm_runs_bpf())
+		report("unix_access", err, "warn",
+		       "only file permissions separate the UNIX sockets of different home nodes");
+}
+
 int main(void)
 {
 	bpf_log_begin();
@@ -116,8 +126,6 @@ int main(void)
 
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");
-	if (lsm_runs_bpf()) /* otherwise `netctl check` has a better remedy */
-		PROBE(unix_access, "warn",
-		      "only file permissions separate the UNIX sockets of different home nodes");
+	probe_unix_access();
 	return 0;
 }

@@ -3,7 +3,7 @@
 # timeout: 3600
 # parts
 # Runs a selection of the namespace tests with the bundle on Debian 12 and on Debian unstable.
-# `make check-net SYSTEM=bookworm` runs all those of `make check`.
+# `make check-net SYSTEM=bookworm` runs those of `make check` that apply there.
 . "${TEST_TOP:?}/tests/lib.sh"
 parts bookworm sid
 tests=(balancing/basic checkpoint/basic exec/basic images/basic migration/basic migration/fast-path services/units

@@ -4,7 +4,7 @@
 # nodes: 0
 # Two emulated arm64 guests with the cross-built bundle run the basic migration and the table of process states.
 # They also verify what differs on arm64: registers, blocked calls and the refusal of another platform. `make soak` runs
-# each process state on its own, and all refusals. Set STEPS to select steps.
+# each process state on its own, and more refusals. Set STEPS to select steps.
 # shellcheck disable=SC2016
 [ -n "${SYSTEM-}" ] || exec "$TEST_TOP/tests/system" arm64 "$0"
 export CLUSTER=$TEST_TOP/tests/vm/cluster NODES=2 SLOW=2 SLACK=${SLACK:-20}

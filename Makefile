@@ -308,11 +308,9 @@ need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] 
 
 check-unit: $$(call pick,$$(UNIT_TESTS))
 	@$(RUN) unit $(call pick,$(UNIT_TESTS))
-# Another system omits the programs that use no node, and the tests of the two installations for Debian 13.
-system_tests = $(filter-out $(if $(SYSTEM),$(O)/% %/upgrade/packages.sh %/upgrade/install.sh),$(NET_TESTS))
 check-net: all stage $(RELEASES:%=$(O)/%/built)
 	$(need_root)
-	@$(RUN) net $(call pick,$(system_tests),$(FULL_NET_TESTS))
+	@$(RUN) net $(call pick,$(NET_TESTS),$(FULL_NET_TESTS))
 check-fuzz: $$(FUZZERS)
 	@$(RUN) fuzz tests/fuzz/run.sh
 check-vm: all stage

@@ -26,6 +26,12 @@ script other '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"; touch "$DIR/oth
 run net "$TMP/other.sh" vm "$TMP"/{one,two}.sh
 assert_eq "$(sort "$TMP/vmdirs" | xargs)" "$O/vms/one $O/vms/two"
 
+step "lint does not keep a test from the only free lane"
+rm "$TMP/other"
+script lints '' 'wait_for "the other test" 20 test -e "$DIR/other"'
+script beside '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"; touch "$DIR/other"'
+run vm "$TMP/one.sh" lint "$TMP/lints.sh" net "$TMP/beside.sh"
+
 step "each part is a test, and a resumed run repeats only the part that failed"
 script split parts 'parts a b/c; echo "${PARTS[*]}" >>"$DIR/parts"; [ "${PARTS[0]}" = a ] || test -e "$DIR/fixed"'
 assert_fails 1 run --passed "$TMP/passed" net "$TMP/split.sh"

@@ -143,15 +143,22 @@ assert_match() { [[ $1 =~ $2 ]] || fail "${3:-value}: '$1' does not match '$2'";
 # pipefail.
 has() { [ "$(grep -c "$@")" != 0 ]; }
 
+# Polling takes CPU time from the work that the test waits for, so the pause grows with the wait so far, in ms.
+_pause_after()
+{
+	local ms=$(($1 / 10)) least=50 most=300
+	[[ ${CLUSTER-} != */vm/cluster ]] || least=400 most=1000
+	sleep $((ms < least ? least : ms > most ? most : ms))e-3
+}
+
 wait_for()
 {
-	local what=$1 seconds=$(($2 * ${SLACK:-5})) pause=0.05 deadline
-	[[ ${CLUSTER-} != */vm/cluster ]] || pause=0.4 # polling takes CPU time from what the guest is to finish
-	deadline=$((${EPOCHREALTIME//[!0-9]/} + seconds * 1000000))
+	local what=$1 seconds=$(($2 * ${SLACK:-5})) _begun=${EPOCHREALTIME//[!0-9]/} _waited
 	shift 2
 	until "$@"; do
-		[ "${EPOCHREALTIME//[!0-9]/}" -lt $deadline ] || fail "timed out after $seconds s waiting for: $what"
-		sleep $pause
+		_waited=$(((${EPOCHREALTIME//[!0-9]/} - _begun) / 1000))
+		[ $_waited -lt $((seconds * 1000)) ] || fail "timed out after $seconds s waiting for: $what"
+		_pause_after $_waited
 	done
 }
 

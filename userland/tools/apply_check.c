@@ -60,7 +60,7 @@ int apply_model_load(struct netctl *c, struct apply_model *m)
 			?: netctl_request(c, "ports", NULL, NULL, &ports);
 	size_t i;
 
-	*m = (struct apply_model){json_object(), json_object()};
+	*m = (struct apply_model){.vips = json_object(), .ports = json_object()};
 	json_array_foreach(vips, i, o) json_object_set_new(m->vips, field_text(o, "addr"), json_true());
 	json_array_foreach(ports, i, o)
 	{

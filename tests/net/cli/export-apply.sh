@@ -56,7 +56,6 @@ for line in 'set notice_ms' 'leave n2' 'vip ad 10.77.0.101/24' "port add :81 nod
 done
 assert_eq "$(get n1 set '.[] | select(.key == "notice_ms").value')" 1500
 
-full || exit 0
 step "a mistake that depends on the cluster or on earlier lines also changes nothing"
 on n1 ssi-run --detach --name owner nc -lk 0.0.0.0 8100
 wait_get n1 "ports :8100" length 1
@@ -89,6 +88,7 @@ done <<-END
 END
 on n1 netctl signal owner KILL
 
+full || exit 0
 step "a line may depend on the lines before it"
 on n1 netctl -f - <<-END
 	vip add FD77:0::100/64 --force

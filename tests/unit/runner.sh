@@ -26,6 +26,16 @@ script other '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"; touch "$DIR/oth
 run net "$TMP/other.sh" vm "$TMP"/{one,two}.sh
 assert_eq "$(sort "$TMP/vmdirs" | xargs)" "$O/vms/one $O/vms/two"
 
+step "the lane that a cluster leaves free does not go to a single guest"
+rm "$TMP/other"
+script single 'nodes: client' ':'
+script last '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"
+	assert test ! -e "$DIR/log/vm/single.log"; touch "$DIR/other"'
+# The guest cannot start, because $O has no build.
+assert_fails 1 run vm "$TMP"/{one,single}.sh net "$TMP/last.sh"
+assert_eq "$(summary)" "2 passed, 1 failed, 0 skipped"
+assert grep -qx 'failed: vm/single' "$TMP/output"
+
 step "lint does not keep a test from the only free lane"
 rm "$TMP/other"
 script lints '' 'wait_for "the other test" 20 test -e "$DIR/other"'

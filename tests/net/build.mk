@@ -32,4 +32,4 @@ FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))
 # The upgrade tests need earlier releases. The top Makefile has unpacked their source if the history has it.
 $(O)/released/built $(O)/release-0.1/built $(O)/first-release/built: $(O)/%/built: $$(wildcard $(O)/$$*/Makefile)
 	$(if $^,$(call say,MAKE,$(@D)))
-	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(@D) -j$(JOBS) all stage >$(@D)/log && touch $@)
+	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(@D) -j$(JOBS) stage >$(@D)/log && touch $@)

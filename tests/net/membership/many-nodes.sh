@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# Verifies a large cluster (MANY nodes: 12, or 64 in check-full) through formation, a node failure, a leader
+# alone
+# Verifies a large cluster (MANY nodes, 64 by default) through formation, a node failure, a leader
 # failure and a total power loss. All nodes must report the same state at every step.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-MANY=${MANY:-$(full && echo 64 || echo 12)}
+MANY=${MANY:-64}
 cluster_up "$MANY"
 tmpdir
 

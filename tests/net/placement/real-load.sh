@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# alone
 # Verifies placement and balancing under real load, and that a new leader does not repeat a migration. With
 # MEASURE=1 on an idle machine, it uses the default settings and prints the reaction time, and the CPU time
 # before and after the migration, for `make bench SUITE=balance`.
@@ -21,9 +22,7 @@ pin()
 			"${cpus[$([ "$node" = n2 ] && echo 1 || echo 0)]}" >/dev/null 2>&1 || :
 	done
 }
-# The priority secures most of a CPU while other tests are running. A higher one would starve the migrations.
-raise=$(($(nice) > -10 ? -10 - $(nice) : 0))
-hog() { on "$1" ssi-run --detach --name "$2" "${@:3}" nice -n "$raise" stress-ng --cpu 1 --cpu-method int64 --temp-path /tmp; }
+hog() { on "$1" ssi-run --detach --name "$2" "${@:3}" stress-ng --cpu 1 --cpu-method int64 --temp-path /tmp; }
 ticks() { get n1 ps '[.[] | select(.app | test("hog")).cpu_ms] | add'; }
 throughput() { local before; before=$(ticks); sleep 3; echo $(($(ticks) - before)); }
 migrations() { cat "$NETDIR"/log/n[123]/netd.log | grep -c 'the balancer migrates' || :; }

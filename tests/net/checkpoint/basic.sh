@@ -177,7 +177,7 @@ wait_for "the application exits" 5 gone
 
 step "incomplete and foreign checkpoints are rejected"
 on n1 sed -i.own 's/"cpu": *\[/&"platform: arm64 with 64 KiB pages", /' $D/3/manifest.json
-bad 'needs the platform "arm64 with 64 KiB pages", but the target has "amd64 with 4 KiB pages"; choose a node' n1 netctl restart $D
+bad 'needs the platform "arm64 with 64 KiB pages", but the target has "amd64 with 4 KiB pages"' n1 netctl restart $D
 on n1 mv $D/3/manifest.json.own $D/3/manifest.json
 image=$(on n1 sh -c "ls $D/3/pages-*.img | head -n 1")
 on n1 sh -c "truncate -s -1 $image"

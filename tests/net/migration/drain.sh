@@ -126,7 +126,7 @@ on n2 timeout 100 netctl drain 2>"$TMP/progress" || fail "$(cat "$TMP/progress")
 grep -q 'goes to n3' "$TMP/progress" || fail "n3 was not tried: $(cat "$TMP/progress")"
 assert_eq "$(on_node n2) $(on_node n3)" "0 0" "applications on n2 and n3"
 on n1 netctl signal goes KILL
-on n3 rm /etc/netssi/criu /etc/netssi/netd.conf
+on n3 sh -c 'echo "criu = /opt/criu-testing/criu" >/etc/netssi/netd.conf'
 cluster netd n3 stop
 cluster netd n3 start
 wait_get n3 status '.[0].state' up

@@ -78,6 +78,19 @@ runs() { same_value n1 apps ".[] | select(.app == \"$1\").state" running; }
 # also a pipe.
 pipes() { get "$1" streams '.[] | select(.kind == "pipe" and .peer_program != "vm-agent") | "\(.app) \(.node) \(if .peer_app == "" then .peer_program else .peer_app end) \(.peer_node) \(.peer_address)"'; }
 
+wires() { on n1 ss -Htnp state established | awk '/ssi-streams/ && $4 ~ /^10\./ { print $3, $4 }' | sort; }
+
+# The new netd reconciles the supervisors that wait on the home node.
+restart_keeps_wires()
+{
+	local before
+	before=$(wires)
+	assert test -n "$before"
+	restart_netd n1
+	check_progress one
+	assert_eq "$(wires)" "$before" "the inter-node connections after a restart of netd"
+}
+
 step "two applications in a pipeline migrate apart and back together"
 on n1 sh -c 'ssi-run --name writes python3 /share/write /share/written | ssi-run --name reads python3 /share/read /share/one; echo $?' >"$TMP/out" 2>&1 &
 shell=$!
@@ -89,6 +102,7 @@ for move in "writes n2" "reads n3" "writes n3" "reads n2" "writes n1" "reads n1"
 	# shellcheck disable=SC2086
 	on n1 netctl migrate $move
 	check_progress one
+	[ "$move" != "writes n2" ] || restart_keeps_wires
 	at[${move% *}]=${move#* }
 	case "${at[writes]} ${at[reads]}" in
 	"n1 n1") assert_eq "$(pipes n2)" "" ;;

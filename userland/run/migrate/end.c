@@ -79,7 +79,7 @@ static void leave_data(const char *node)
  * Kills the processes before the CRIU worker. Otherwise CRIU would roll back the dump, and the kernel would
  * send FIN or RST to their peers.
  */
-static void destroy_local_copy(const char *went)
+static void destroy_local_copy(const char *went, bool repeated)
 {
 	_free_ pid_t *frozen = run.state == RUN_FROZEN ? migrate_pids() : NULL;
 
@@ -92,7 +92,8 @@ static void destroy_local_copy(const char *went)
 	worker_stop(&migration.holder);
 	migrate_memory_stop();
 	socket_state_leave();
-	streams_went(run.opts.name, went);
+	if (!repeated) /* ssi-streams would replace the connections to the application's node */
+		streams_went(run.opts.name, went);
 	home_unregister();
 	migrate_perf_close();
 	if (went) {
@@ -113,6 +114,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	bool stays = !run.opts.supervisor && !run.opts.detach;
 	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
 	bool was_here = run.state == RUN_RUNNING || run.state == RUN_PAUSED;
+	bool repeated = run.state == RUN_MOVED && migration.phase == MIGRATE_NONE; /* by a restarted netd */
 	const char *why = field_string(args, "why");
 
 	migrate_answer_error("", "the operation was aborted");
@@ -130,8 +132,8 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	}
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
-	destroy_local_copy(away ? field_string(args, "node")
-				: NULL); /* NULL: the application does not run on another node */
+	/* Without a node, the application does not run elsewhere. */
+	destroy_local_copy(away ? field_string(args, "node") : NULL, repeated);
 	if (away)
 		leave_data(field_string(args, "node"));
 	data_gate_remove();

@@ -149,14 +149,16 @@ wait_for "an answer" 10 serves
 stop web
 
 step "placement rules apply, and localhost follows the application"
-on n1 sh -c 'setsid socat TCP-LISTEN:9000,bind=127.0.0.1,fork,reuseaddr "EXEC:echo from-n1" </dev/null >/dev/null 2>&1 &'
+# nc closes its side at once. By default, socat then waits only half a second for the reply.
+on n1 sh -c 'setsid socat -t 60 TCP-LISTEN:9000,bind=127.0.0.1,fork,reuseaddr "EXEC:echo from-n1" </dev/null >/dev/null 2>&1 &'
 wait_for "the server on localhost" 10 on n1 nc -z 127.0.0.1 9000
 on n1 ssi-run --detach --name caller --nodes n1,n2 --image $IMAGES:busybox \
-	sh -c 'until [ -e /go ]; do usleep 50000; done; nc 127.0.0.1 9000; exec sleep 1000'
+	sh -c 'until [ -e /go ]; do usleep 50000; done; nc 127.0.0.1 9000; echo "nc: $?"; exec sleep 1000'
 assert_fails 1 on n1 netctl migrate caller n3
 migrate caller n2
 inside caller touch /go
-wait_for "the reply of n1" 10 logged caller from-n1
+wait_for "the end of the connection" 10 logged caller '^nc: '
+assert_eq "$(on n1 netctl logs caller | xargs)" "from-n1 nc: 0" "the reply of n1"
 stop caller KILL
 
 step "instances share a port"

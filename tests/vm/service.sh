@@ -10,6 +10,7 @@ BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+long_lease
 
 for node in n1 n2 n3; do
 	# Copy the directory up, because overlayfs cannot rename a directory from a lower layer.

@@ -29,6 +29,7 @@
 #                                       systemd units, man pages (name.8) and bash completions
 #   INSTALL_OTHER                       any other file, as MODE:FILE:DESTINATION
 #   INSTALL_LINKS                       symbolic links, as TARGET:DESTINATION
+#   CLUSTER_PROGRAMS                    programs that the test clusters need besides the installation
 #   NET_TESTS VM_TESTS DEBUG_TESTS      scripts for `check-net`, `check-vm` and `check-debug`
 #   BENCH_SUITES                        suite names; `make bench SUITE=x` runs tests/bench/x
 #   LINT                                additional targets of `make lint`
@@ -60,12 +61,8 @@ CHECKS := check check-full check-unit check-fuzz check-net check-vm check-debug 
 HOST_GOALS := help deps tree clean distclean install uninstall
 GOALS := $(or $(MAKECMDGOALS),all)
 
-# The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
+# $(call selected,NAMES) is not empty if this run has one of these tests, which only check-full runs by default.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
-RELEASES := $(if $(call selected,from-release released-node released-package released-containers released-data \
-	released-restart routing-rules skipped-release),released) \
-	$(if $(call selected,released-restart routing-rules skipped-release),release-0.1) \
-	$(if $(call selected,from-first-release),first-release)
 
 .PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
 
@@ -77,9 +74,11 @@ INSIDE := $(shell scripts/native ready 2>/dev/null && echo native)
 endif
 endif
 
+include mk/releases.mk
+
 help:
 	@echo 'make                 build everything'
-	@echo 'sudo make demo       live-migrate a server behind a virtual IP, in VMs (KEEP=1 leaves them running)'
+	@echo 'sudo make demo       live-migrate a service behind a virtual IP, in namespaces (VM=1: in VMs; KEEP=1 leaves them running)'
 	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
 	@echo 'sudo make check-full run all tests at full size (hours); RESUME=1 continues after an interruption or a failure'
 	@echo 'make check-unit      run the unit tests (seconds)'
@@ -132,12 +131,6 @@ forward: tree $(RELEASES:%=$(O)/%/Makefile) $(if $(call selected,drmaa-python),$
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
 		scripts/give-back $(O); exit $$rc
 
-# Extract the source of an earlier release from the git history. This runs outside the tree because the
-# tree has no git; the source is compiled inside.
-$(O)/released/Makefile $(O)/release-0.1/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
-	$(Q)rm -rf $(@D) && mkdir -p $(@D)
-	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
-
 # Debian has no package of this DRMAA client, and the tree has no micromamba.
 $(O)/drmaa-python:
 	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge --no-deps drmaa >/dev/null 2>&1 || \
@@ -177,6 +170,7 @@ KDIR ?= $(or $(wildcard /lib/modules/$(shell uname -r)/build),$(shell ls -dv /li
 AT := $(O)/at$(prefix)
 
 ALL :=
+CLUSTER_PROGRAMS :=
 SKELS :=
 UNIT_TESTS :=
 NET_TESTS :=
@@ -274,6 +268,7 @@ $(O)/flags: ;
 
 -include packaging/build.mk bpf/build.mk userland/build.mk ckpt/build.mk kmod/build.mk docs/build.mk
 -include tests/unit/build.mk tests/fuzz/build.mk tests/full/build.mk tests/net/build.mk tests/vm/build.mk tests/bench/build.mk
+-include tests/demo/build.mk
 include $(if $(CROSS),mk/cross.mk)
 -include $(sort $(DEPFILES))
 
@@ -290,11 +285,11 @@ manifest_now = $(call entries,0755,$(INSTALL_BIN),$(prefix)/bin) \
 	$(INSTALL_OTHER) $(INSTALL_LINKS:%=link:%)
 other_files = $(foreach e,$(INSTALL_OTHER),$(word 2,$(subst :, ,$e)))
 manifest: $$(INSTALL_BIN) $$(INSTALL_SBIN) $$(INSTALL_LIBEXEC) $$(INSTALL_UNITS) $$(INSTALL_MAN) \
-		$$(INSTALL_COMPLETION) $$(other_files) $$(sort $$(ALL))
+		$$(INSTALL_COMPLETION) $$(other_files)
 	@printf '%s\n' $(manifest_now) | cmp -s - $(MANIFEST) || printf '%s\n' $(manifest_now) >$(MANIFEST)
 
 # Stage an installation that test nodes mount as an overlay on the tree.
-stage: manifest
+stage: manifest $$(CLUSTER_PROGRAMS)
 	$(Q)scripts/install stage $(MANIFEST) $(O)/stage
 
 # ---- Tests ----
@@ -341,9 +336,6 @@ soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)
 	@FULL=1 SOAK=1 $(RUN) vm $(call pick,$(SOAK_VM_TESTS)) net $(call pick,$(SOAK_NET_TESTS)) \
 		full $(call pick,tests/full/simulation.sh) fuzz $(call pick,tests/fuzz/run.sh)
-demo: all stage
-	$(need_root)
-	@tests/vm/demo
 bench: all stage
 	$(need_root)
 	@mkdir -p $(O)/bench

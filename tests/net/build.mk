@@ -10,6 +10,7 @@ $(call prog,changing-memory,tests/net/support/changing_memory.c,)
 $(call prog_static,socket-calls,tests/net/support/socket_calls.c,)
 $(call prog,filter_hold,tests/net/support/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
 $(call prog,supervisor-call,tests/net/support/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
+CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held changing-memory supervisor-call)
 include $(sort $(wildcard tests/net/support/*.mk)) tests/linear/linear.mk
 
 # netd with the protocol versions of the next release and of the one after it.
@@ -28,8 +29,3 @@ net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% netboot/% jobs/drma
 endif
 NET_TESTS += $(shell grep -l '^. runs in: check' $(net_scripts))
 FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))
-
-# The upgrade tests need earlier releases. The top Makefile has unpacked their source if the history has it.
-$(O)/released/built $(O)/release-0.1/built $(O)/first-release/built: $(O)/%/built: $$(wildcard $(O)/$$*/Makefile)
-	$(if $^,$(call say,MAKE,$(@D)))
-	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(@D) -j$(JOBS) stage >$(@D)/log && touch $@)

@@ -7,6 +7,7 @@ $(call prog_static,tsc-khz,tests/vm/support/tsc_khz.c)
 $(call prog_static,moved-memory,tests/vm/support/moved_memory.c)
 $(call prog_static,tipc_attack,tests/vm/support/tipc_attack.c,)
 $(call prog_static,listen-try,tests/net/support/listen_try.c,)
+CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,vm-agent vmexec vmswitch tsc-khz)
 VM_TESTS += tests/vm/steps.sh
 FULL_VM_TESTS += tests/vm/steps.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,guests.sh member.sh secure.sh web.sh failure.sh precopy.sh events.sh increments.sh service.sh moved.sh fast-path.sh fast-path-module.sh fault-matrix-module.sh postgres.sh nfs.sh cpu.sh kernels.sh newest.sh localhost.sh others.sh bare.sh rolling.sh)

@@ -39,6 +39,10 @@ cluster_up()
 	if [ -z "${CLUSTER-}" ]; then
 		CLUSTER=$TEST_TOP/tests/net/cluster
 		export NETDIR=$TEST_O/net/$TEST_NAME O=$TEST_O
+		# Tests count and kill CRIU's processes, so netd must not start any on its own.
+		export NETD_FASTPATH_TEST=${NETD_FASTPATH_TEST-on-demand}
+		# Every migration compares its copy with the original, unless the script sets this to 0.
+		export NETD_VERIFY=${NETD_VERIFY-1}
 		at_exit cluster_over
 		cluster up --nodes "${1:-${NODES:-3}}" --owner $$
 	elif [ -z "${FORMED-}" ]; then
@@ -115,13 +119,16 @@ ask()
 	[ "$line" = . ] || fail "no answer to '$*': $(on n1 netctl logs "$asked")"
 }
 
-# Set BEARER=eth0 to form the cluster over TIPC.
+# Set BEARER=eth0 to form the cluster over TIPC. Guests stall on a busy host, so they get a long lease. A script in
+# which a node fails can choose the lease with LEASE_MS.
 cluster_form()
 {
-	local n=${1:-${NODES:-3}} i
+	local n=${1:-${NODES:-3}} lease=${LEASE_MS-} i
 	[ -z "${FORMED-}" ] || return 0
+	[[ $CLUSTER != */vm/cluster ]] || lease=${lease:-10000}
 	on n1 netctl init ${BEARER:+--bearer "$BEARER"}
-	# The guests' netd does not inherit NETD_VERIFY; see tests/net/cluster.
+	[ -z "$lease" ] || on n1 netctl set lease_ms "$lease" >/dev/null
+	# The guests' netd does not inherit NETD_VERIFY.
 	[[ $CLUSTER != */vm/cluster || ${NETD_VERIFY-1} != 1 ]] || on n1 netctl set verify on >/dev/null
 	for ((i = 2; i <= n; i++)); do
 		on n1 netctl token | on "n$i" netctl join 10.77.0.1 ${BEARER:+--bearer "$BEARER"} --token-file -

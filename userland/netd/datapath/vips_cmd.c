@@ -469,15 +469,7 @@ static bool director_supported(struct request *r, json_t *answers)
 	bool near = r->value.mode == VIP_TUNNEL;
 	json_t *answer;
 
-	json_object_foreach(answers, node, answer)
-	{
-		if (!json_object_get(answer, "far")) {
-			ctl_fail(r->ctl, CTL_FAILED, "upgrade that node first",
-				 "node %s runs a release without director mode", node);
-			return false;
-		}
-		near |= json_is_false(json_object_get(answer, "far"));
-	}
+	json_object_foreach(answers, node, answer) near |= json_is_false(json_object_get(answer, "far"));
 	if (!near)
 		ctl_fail(r->ctl, CTL_FAILED,
 			 "choose an address in a node's subnet; an address that is routed to the nodes needs "

@@ -64,7 +64,7 @@ GOALS := $(or $(MAKECMDGOALS),all)
 # $(call selected,NAMES) is not empty if this run has one of these tests, which only check-full runs by default.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
 
-.PHONY: all $(HOST_GOALS) $(CHECKS) demo bench lint format manifest stage
+.PHONY: all $(HOST_GOALS) $(CHECKS) check-status demo bench lint format manifest stage releases
 
 # ---- Detect the environment: inside the tree, native Debian 13, or outside ----
 INSIDE := $(wildcard /.netssi-tree)
@@ -72,6 +72,16 @@ ifeq ($(INSIDE),)
 ifeq ($(CROSS)$(filter-out all install uninstall,$(GOALS)),)
 INSIDE := $(shell scripts/native ready 2>/dev/null && echo native)
 endif
+# check-status only reads the lists of tests, so it needs neither the tree nor root.
+ifeq ($(GOALS),check-status)
+INSIDE := lists
+else ifneq ($(filter check-status,$(GOALS)),)
+$(error run make check-status without other targets)
+endif
+endif
+ifneq ($(GOALS),check-full)
+$(if $(and $(COMMIT),$(filter command,$(origin COMMIT))),$(error COMMIT works only with make check-full))
+override COMMIT :=
 endif
 
 include mk/releases.mk
@@ -80,7 +90,9 @@ help:
 	@echo 'make                 build everything'
 	@echo 'sudo make demo       live-migrate a service behind a virtual IP, in namespaces (VM=1: in VMs; KEEP=1 leaves them running)'
 	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
-	@echo 'sudo make check-full run all tests at full size (hours); RESUME=1 continues after an interruption or a failure'
+	@echo 'sudo make check-full run all tests at full size (hours) and record the results; BUDGET=MINUTES runs the most overdue tests,'
+	@echo '                     RESUME=1 omits those that have passed, and COMMIT=X tests a commit in a separate checkout'
+	@echo 'make check-status    list the tests that have no recorded pass, or none since SINCE=COMMIT'
 	@echo 'make check-unit      run the unit tests (seconds)'
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
@@ -117,19 +129,34 @@ distclean: clean
 # ---- Outside the tree: run all other goals inside it ----
 ifeq ($(INSIDE),)
 
+export BUDGET COMMIT SINCE
+# Any other setting may change what a test does, so its run does not count as one at full size.
+NEUTRAL := BUDGET COMMIT RESUME SINCE TESTS O TREE V W JOBS LANES KEEP
+settings := $(foreach v,$(filter-out $(NEUTRAL),$(.VARIABLES)),$(if $(filter command,$(origin $v)),$v))
+other_size = $(strip $(foreach v,$(sort $(settings) SYSTEM NODES FUZZ_SECONDS SCHEDULES),$(if $($v),$v=$($v))))
+RECORD = O='$(O)' OTHER_SIZE='$(other_size)' tests/record
+
 FORWARD := $(filter-out $(HOST_GOALS),$(GOALS)) $(if $(filter install uninstall,$(GOALS)),manifest)
 FORWARD := $(sort $(FORWARD))
 letters := $(filter-out --%,$(firstword -$(MAKEFLAGS)))
 flags := $(foreach f,k n s B,$(if $(findstring $f,$(letters)),-$f))
-outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)) $(KDIR)))
+outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)) $(KDIR) $(RESULTS_OF:%=%/tests)))
 
 .PHONY: forward $(FORWARD)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
+ifeq ($(COMMIT),)
 forward: tree $(RELEASES:%=$(O)/%/Makefile) $(if $(call selected,drmaa-python),$(O)/drmaa-python)
-	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' scripts/tree run $(outside:%=--bind %) \
+	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' $(if $(filter check-full,$(GOALS)),$(RECORD) facts) \
+		scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
 		scripts/give-back $(O); exit $$rc
+else
+forward:
+	+@unset MAKEFLAGS MFLAGS MAKELEVEL; $(RECORD) commit make --no-print-directory $(flags) \
+		$(filter-out SINCE=%,$(MAKEOVERRIDES)) COMMIT= O=build TREE='$(abspath $(TREE))' check-full; rc=$$?; \
+		scripts/give-back $(O); exit $$rc
+endif
 
 # Debian has no package of this DRMAA client, and the tree has no micromamba.
 $(O)/drmaa-python:
@@ -141,7 +168,7 @@ else # ---- Inside the tree, or native: the build rules ----
 CC := $(CROSS)gcc
 CXX := g++
 AR := $(CROSS)gcc-ar
-MULTIARCH := $(or $(CROSS:-=),$(shell gcc -print-multiarch))
+MULTIARCH := $(or $(CROSS:-=),$(shell gcc -print-multiarch 2>/dev/null))
 CLANG := clang
 BPFTOOL := $(firstword $(wildcard /usr/sbin/bpftool /sbin/bpftool) bpftool)
 
@@ -260,7 +287,8 @@ $(O)/asan/%.o: %.cc $(O)/flags | $$(SKELS)
 
 # Record the flags in a file, so that everything is rebuilt exactly when they change.
 flags_now := $(strip $(CPPFLAGS) $(HARDEN) $(CFLAGS) $(CXXFLAGS) $(SANITIZE) $(BPF_CFLAGS) $(KDIR))
-ifneq ($(flags_now),$(strip $(file <$(O)/flags)))
+ifeq ($(INSIDE),lists)
+else ifneq ($(flags_now),$(strip $(file <$(O)/flags)))
 $(shell mkdir -p $(O))
 $(file >$(O)/flags,$(flags_now))
 endif
@@ -303,7 +331,8 @@ need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] 
 
 check-unit: $$(call pick,$$(UNIT_TESTS))
 	@$(RUN) unit $(call pick,$(UNIT_TESTS))
-check-net: all stage $(RELEASES:%=$(O)/%/built)
+releases: $(RELEASES:%=$(O)/%/built) ; @:
+check-net: all stage releases
 	$(need_root)
 	@$(RUN) net $(call pick,$(NET_TESTS),$(FULL_NET_TESTS))
 check-fuzz: $$(FUZZERS)
@@ -321,16 +350,22 @@ check-debug: all debug-stage
 check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
 	$(need_root)
 	@$(RUN) vm $(VM_TESTS) lint scripts/lint unit $(UNIT_TESTS) net $(NET_TESTS) fuzz tests/fuzz/run.sh
-# Run the tests of `check` at full size, and the long tests. With TESTS="a b", run only those tests. With
-# RESUME=1, omit the tests that have passed since the last run without it.
-PASSED = $(O)/check-full.passed
+# Run the tests of `check` at full size, and the long tests. With TESTS="a b", run only those tests.
 both = $(call pick,$1 $(filter-out $1,$2))
-check-full: all stage $$(UNIT_TESTS) $$(FUZZERS) $$(if $$(TESTS),,$$(LINT)) $(RELEASES:%=$(O)/%/built)
+FULL_RUN = lint $(call pick,scripts/lint) vm $(call both,$(FULL_VM_TESTS),$(VM_TESTS)) full $(call pick,$(FULL_TESTS)) \
+	net $(call both,$(FULL_NET_TESTS),$(NET_TESTS)) unit $(call pick,$(UNIT_TESTS)) fuzz $(call pick,tests/fuzz/run.sh)
+# $(call for_test,TEST,FILES) names files that only this test needs.
+for_test = $(if $(filter $1,$(FULL_RUN)),$2)
+# A run that may omit the upgrade tests builds an earlier release only when a test needs it. TESTED comes from tests/record.
+partial = $(BUDGET)$(RESUME)
+check-full: all stage $$(call pick,$$(UNIT_TESTS)) $$(call for_test,tests/full/simulation.sh,$(O)/tests/kddm_world_test) \
+		$$(call for_test,tests/fuzz/run.sh,$$(FUZZERS)) $$(call for_test,scripts/lint,$$(LINT)) $(if $(partial),,releases)
 	$(need_root)
-	@$(if $(RESUME)$(TESTS),,rm -f $(PASSED))
-	@FULL=1 $(RUN) $(if $(TESTS),,--passed $(PASSED) lint scripts/lint) vm $(call both,$(FULL_VM_TESTS),$(VM_TESTS)) \
-		full $(call pick,$(FULL_TESTS)) net $(call both,$(FULL_NET_TESTS),$(NET_TESTS)) \
-		unit $(call pick,$(UNIT_TESTS)) fuzz $(call pick,tests/fuzz/run.sh)
+	$(if $(partial),$(if $(TESTED),,$(error BUDGET and RESUME need git; run make outside the tree)))
+	@FULL=1 $(RUN) $(if $(TESTED),--record $(if $(TESTS),,--all)) $(if $(RESUME),--resume) $(if $(BUDGET),--budget $(BUDGET)) \
+		$(if $(partial),--prepare tests/full/releases) $(FULL_RUN)
+check-status:
+	@FULL=1 SINCE='$(SINCE)' tests/record status $(FULL_RUN)
 # Run the tests that have long repetitions at their largest size.
 soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)

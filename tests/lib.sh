@@ -104,7 +104,8 @@ layer()
 	export LAYER=${dir// /+}
 	[ ! "$LAYER" -nt /.netssi-tree ] || return 0
 	# Another test may be installing packages, possibly the same ones.
-	exec {lock}>"$TEST_O/layer.lock"
+	mkdir -p "$TEST_O/layer"
+	exec {lock}>"$TEST_O/layer/lock"
 	flock "$lock"
 	[ ! "$LAYER" -nt /.netssi-tree ] || { exec {lock}>&- && return 0; }
 	for package; do

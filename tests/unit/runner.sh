@@ -1,10 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies how tests/run schedules, splits, resumes and reports tests, with scripts that stand in for tests.
+# Verifies how tests/run schedules, splits and reports tests, with scripts that stand in for tests.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/lib.sh"
 tmpdir
-unset KEEP V
+unset KEEP V FULL SOAK
 export O=$TMP/out LANES=3 DIR=$TMP
 
 # script NAME DIRECTIVE CODE
@@ -42,14 +42,16 @@ script lints '' 'wait_for "the other test" 20 test -e "$DIR/other"'
 script beside '' 'wait_for "a cluster" 20 test -e "$DIR/cluster"; touch "$DIR/other"'
 run vm "$TMP/one.sh" lint "$TMP/lints.sh" net "$TMP/beside.sh"
 
-step "each part is a test, and a resumed run repeats only the part that failed"
-script split parts 'parts a b/c; echo "${PARTS[*]}" >>"$DIR/parts"; [ "${PARTS[0]}" = a ] || test -e "$DIR/fixed"'
-assert_fails 1 run --passed "$TMP/passed" net "$TMP/split.sh"
+step "at full size, a cluster runs beside no other test"
+script full-cluster 'nodes: 0' 'assert test ! -e "$DIR/log/net/heavy.log"'
+script heavy '' 'assert grep -q full-cluster "$DIR/log/durations"'
+FULL=1 run net "$TMP/heavy.sh" vm "$TMP/full-cluster.sh"
+
+step "each part is a test"
+script split parts 'parts a b/c; [ "${PARTS[0]}" = a ]'
+assert_fails 1 run net "$TMP/split.sh"
 assert_eq "$(summary)" "1 passed, 1 failed, 0 skipped"
 assert grep -q '^FAIL net/split-b-c ' "$TMP/output"
-touch "$TMP/fixed"
-run --passed "$TMP/passed" net "$TMP/split.sh"
-assert_eq "$(sort "$TMP/parts" | xargs)" "a b/c b/c"
 
 step "a waived assertion counts as a skip, unless the test fails later"
 script waives '' 'waive "it was slow"'

@@ -4,6 +4,7 @@
 # kernel from Debian backports. After fetch_oldest_kernel, one with LAYER=$OLDEST boots Debian 12's Linux 6.1.
 BACKPORT=$TEST_O/layer/kernel-backport
 OLDEST=$TEST_O/layer/kernel-oldest
+mkdir -p "$TEST_O/layer"
 
 # unpack_kernel DIR SUITE PACKAGE-PREFIX...
 # The packages are unpacked, not installed, so that they replace no package of the stable release.
@@ -37,9 +38,9 @@ fetch_kernel()
 {
 	local lock
 	# Tests change the layer, so the lock is held until the test ends.
-	exec {lock}>"$TEST_O/backport.lock"
+	exec {lock}>"$BACKPORT.lock"
 	flock "$lock"
 	unpack_kernel "$BACKPORT" trixie-backports linux-base linux-binary linux-modules
 }
 
-fetch_oldest_kernel() { flock 8; unpack_kernel "$OLDEST" bookworm linux-image; } 8>"$TEST_O/oldest.lock"
+fetch_oldest_kernel() { flock 8; unpack_kernel "$OLDEST" bookworm linux-image; } 8>"$OLDEST.lock"

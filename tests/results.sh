@@ -1,0 +1,90 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: GPL-2.0
+#
+# Reads and writes the results file for tests/run and tests/record. The latter sets these variables:
+#
+#   RESULTS  the committed results file
+#   TESTED   the tested commit, or local-DIGEST for uncommitted sources, whose results stay in O/results.txt
+#   SOURCES  the value of sources_digest when the run began
+#   STARTED  the time when the run began
+#   HISTORY  the commits in the results file that this clone has, newest first
+#   NEWER    those of them that came after the tested commit
+#   CURRENT  those of them that contain SINCE, if it is set
+RESULTS_NAME=tests/results.txt
+RESULTS_HEADER='# Only `make check-full` writes this file. Columns: test, outcome, seconds, time, commit, last passing commit.'
+
+is_local() { [[ ${TESTED-} = local-* ]]; }
+
+# Every change to a file updates its ctime, even a change that is later undone.
+sources_digest()
+{
+	(cd "$TEST_TOP" && find . \( -name build -o -name .git -o -path "./$(output_dir)" -o -path "./$RESULTS_NAME" \) -prune -o \
+		-type f ! -name '*.swp' ! -name '*~' -printf '%p %C@\n' | LC_ALL=C sort | sha256sum)
+}
+
+# Print O relative to the sources, or the default if O is elsewhere.
+output_dir() { (cd "$TEST_TOP" && realpath -m --relative-base=. "${O:-build}" | sed 's|^/.*|build|'); }
+
+# A merge keeps the lines of both branches (see .gitattributes), so the latest line of a test counts.
+latest() { grep -v '^#' | LC_ALL=C sort -s -k1,1 -k4,4r | awk 'NF == 6 && !seen[$1]++'; }
+
+read_results()
+{
+	local files=("$RESULTS")
+	! is_local || files=("${O:-build}/results.txt" "$RESULTS")
+	{ cat "${files[@]}" 2>/dev/null || :; } | latest || :
+}
+
+# rewrite_results CMD...: pass the lines through CMD. Concurrent runs take turns. The file is rewritten in place,
+# with a single write, so that it keeps its owner and its lock.
+rewrite_results()
+(
+	local file=$RESULTS lines
+	trap '' INT TERM HUP
+	! is_local || file=${O:-build}/results.txt
+	exec 9>>"$file"
+	flock 9
+	lines=$(read_results | "$@" | latest)
+	cat >"$file" <<<"$RESULTS_HEADER${lines:+$'\n'$lines}"
+)
+
+# record_result TEST OUTCOME SECONDS. The duration of the last pass is kept, because a failure says little about
+# the time that a test needs. A run of an old commit must not hide the result of a newer one.
+# shellcheck disable=SC2016
+record_result()
+{
+	if [ "$(sources_digest)" != "$SOURCES" ]; then
+		echo "     $1 is not recorded, because the sources have changed during the run"
+		return
+	fi
+	rewrite_results awk -v test="$1" -v outcome="$2" -v took="$3" -v now="$(date -u +%FT%TZ)" -v commit="$TESTED" -v newer=" $NEWER " '
+		$1 != test { print; next }
+		index(newer, " " $5 " ") { print; kept = 1 }
+		$6 != "-" && outcome != "passed" { took = $3; pass = $6 }
+		END { if (!kept) print test, outcome, took, now, commit, outcome == "passed" ? commit : pass != "" ? pass : "-" }'
+}
+
+# forget_others FILE: remove the tests that FILE does not list, unless a newer commit has them.
+# shellcheck disable=SC2016
+forget_others()
+{
+	[ "$(sources_digest)" != "$SOURCES" ] || rewrite_results awk -v newer=" $NEWER " \
+		'FILENAME != "-" { exists[$1] = 1; next } $1 in exists || index(newer, " " $5 " ")' "$1" -
+}
+
+# Read lines that begin with a test's name, and print them after four more columns: STATE AGE SECONDS LAST-PASS.
+# STATE is failed, skipped, missing, current for a pass of TESTED or CURRENT, or old for another pass. AGE grows
+# with the age of the pass, and is highest without one. A test that has never run gets its suite's typical time.
+annotate()
+{
+	awk -v history="${TESTED-} $HISTORY" -v current=" ${TESTED-} $CURRENT " '
+		BEGIN {
+			for (unknown = n = split(history, commits); n > 0; n--) age[commits[n]] = n
+			typical["vm"] = 240; typical["full"] = typical["lint"] = 300; typical["net"] = 40; typical["unit"] = typical["fuzz"] = 12
+		}
+		FILENAME != "-" { outcome[$1] = $2; took[$1] = $3; pass[$1] = $6; next }
+		!($1 in outcome) { split($1, path, "/"); print "missing", unknown + 2, typical[path[1]], "-", $0; next }
+		outcome[$1] != "passed" { print outcome[$1], unknown + 2, took[$1], pass[$1], $0; next }
+		{ print index(current, " " pass[$1] " ") ? "current" : "old", pass[$1] in age ? age[pass[$1]] : unknown + 1, took[$1], pass[$1], $0 }
+		' <(read_results) -
+}

@@ -18,5 +18,4 @@ deb: all
 	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$(MULTIARCH) MANIFEST=$(O)/deb/manifest
 	$(Q)scripts/pack $(O)/deb $(ARCH)
 include packaging/bundle/build.mk packaging/netboot/build.mk
-FULL_VM_TESTS += tests/vm/packages.sh
 FULL_TESTS += $(addprefix tests/full/,clone.sh lintian.sh)

@@ -1,27 +1,24 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# nodes: 2
 # Tests package upgrades under systemd. While a client uses a server, both nodes switch from `make install`
 # to the package and then upgrade the package. An enabled netssi-drain.service must not drain a node during
 # the upgrade. Purging the package from a node that has left the cluster must leave nothing behind.
-CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
+. "$TEST_TOP/tests/net/support/systemd.sh"
 packages netssi
-cluster_up 2
+systemd_up 2
 cluster_vip 2
+long_lease
 tmpdir
-share=$VMDIR/share
-cp "${DEBS[@]}" "$TEST_TOP/scripts/install" "$TEST_O/bin/count-client" "$share"
+share=$NETDIR/share
+cp "${DEBS[@]}" "$TEST_TOP/scripts/install" "$share"
 grep -v :/usr/lib/modules/ "$TEST_O/manifest" >"$share/manifest"
-at_exit "rm -f '$share'/{netssi_*.deb,install,count-client,manifest}"
 
 redis n1
 wait_for "an answer" 20 answers
-on client /share/count-client -i 20 $VIP >"$TMP/count" 2>"$TMP/count.err" </dev/null &
-COUNTER=$!
-wait_for "the client counts" 20 counting
+count_begin -i 20
 on n1 systemctl -q enable --now netssi-drain
 
 # Checks that the node runs the packaged netd and that the server is still on n1.
@@ -61,9 +58,7 @@ undisturbed_there
 step "purging succeeds after the node has left the cluster"
 on n1 netctl leave
 on n1 dpkg --purge netssi
-# This drop-in comes from guest/init, not from the package.
-on n1 sh -c 'cd /etc/systemd/system && rm netd.service.d/tests.conf && rmdir netd.service.d'
 assert_eq "$(on n1 sh -c 'find /etc/netssi /var/lib/netssi /run/netssi /sys/fs/bpf/netssi -mindepth 1 2>/dev/null; getent group netssi
-	ls /etc/systemd/system/*/ | grep -E "netd|netssi"')" "" "leftover files"
+	find /etc/systemd/system -name "netd*" -o -name "netssi*"')" "" "leftover files"
 undisturbed_there
 count_end

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0
 # Long-running tests.
-FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh headers.sh simulation.sh systems.sh)
+FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh systems.sh)
 
 # The tests that `make soak` runs with more repetitions.
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm images/servers state/stress-ng \
 	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
 	migration/fault-matrix-memory streams/many)
 SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \
-	volumes/volume-servers volumes/volume-faults systems/arm64)
+	volumes/volume-servers volumes/volume-faults systems/arm64 fault-matrix-module newest rolling)

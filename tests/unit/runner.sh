@@ -59,3 +59,10 @@ script fails '' 'waive "it was slow"; false'
 assert_fails 1 run net "$TMP"/{waives,fails}.sh
 assert_eq "$(summary)" "0 passed, 1 failed, 1 skipped"
 assert grep -qx 'skip net/waives: needs a faster machine: it was slow' "$TMP/output"
+
+step "the next test of a group takes over the guests, unless the last one has failed"
+for name in 1 2 3 4; do
+	script group-$name $'nodes: 0\n# reuses: group' 'basename "$VMDIR" >>"$DIR/reused"; [ $TEST_NAME != group-2 ]'
+done
+assert_fails 1 run vm "$TMP"/group-{1,2,3,4}.sh
+assert_eq "$(xargs <"$TMP/reused")" "group-1 group-1 group-3 group-3"

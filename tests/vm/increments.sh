@@ -2,17 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # nodes: 2
+# reuses: pair
 # Tests incremental checkpoints of a program with 64 MB of mostly unchanged memory. Each checkpoint after
 # the first contains only the changed pages. If another process clears the soft-dirty bits, or after a
 # migration, the next checkpoint must be a full one.
-CLUSTER=$TEST_TOP/tests/vm/cluster
-. "${TEST_TOP:?}/tests/net/lib.sh"
-share=$VMDIR/share
-cp "$TEST_O/bin/moved-memory" "$share/"
-at_exit "rm -f '$share/moved-memory'"
-cluster_up 2
-cluster_vip 2
-long_lease
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
+reuse_cluster 2
+cp "$TEST_O/bin/moved-memory" "$VMDIR/share/"
 tmpdir
 
 D=/var/tmp/kept
@@ -118,3 +114,4 @@ on n1 netctl restart /var/tmp/places
 on n1 netctl signal places USR1
 wait_for "moved-memory has verified its memory" 20 says '[rw][a-z]*, '
 says 'right, [1-9]' || fail "$(on n1 cat /run/netssi/log/places.log)"
+on n1 rm -r /var/tmp/places

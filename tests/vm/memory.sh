@@ -2,19 +2,18 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # nodes: 2
+# reuses: pair
 # Verifies the memory stream on the reference kernel with its CRIU, for an unprivileged user and with hugetlbfs.
-CLUSTER=$TEST_TOP/tests/vm/cluster
-. "${TEST_TOP:?}/tests/net/lib.sh"
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
 . "$TEST_TOP/tests/net/support/memory.sh"
+reuse_cluster 2
 cp "$TEST_O/bin/changing-memory" "$VMDIR/share/"
-at_exit "rm -f '$VMDIR/share/changing-memory'"
-cluster_up 2
-cluster_vip 2
 on n1 netctl set lease_ms 60000
 on n1 netctl set pause_ms 600000
 tmpdir
 for node in n1 n2; do
 	on $node sh -c 'cp -p /share/changing-memory /usr/local/bin/ && sysctl -q vm.nr_hugepages=8'
+	at_exit "on $node sysctl -q vm.nr_hugepages=0"
 done
 free_huge_pages() { on "$1" cat /sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages; }
 has_all_huge_pages() { [ "$(free_huge_pages "$1")" = 8 ]; }

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
 # nodes: client
-# Runs the tests of the dynstream and dip modules on the newest kernel from Debian backports.
-# SUITES="same/same ..." selects a subset.
+# Builds the modules without warnings for the newest kernel from Debian backports, and runs the tests of dynstream and
+# dip on it. `make soak` runs more of those tests, and SUITES="same/same ..." selects them.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/vm/backport.sh"
@@ -19,7 +19,8 @@ cluster kill client
 LAYER=$BACKPORT cluster start client
 assert_eq "$(on client uname -r)" "$version"
 
-for test in ${SUITES:-same/same same/same-waitall same/same-trouble carrier/carrier dip/dip dip/dip-target}; do
+main='same/same carrier/carrier dip/dip'
+for test in ${SUITES:-$(by_size "$main" "$main" "$main same/same-waitall same/same-trouble dip/dip-target")}; do
 	step "$test on $version"
 	PACKETS=20000 "$TEST_TOP/tests/vm/$test.sh"
 done

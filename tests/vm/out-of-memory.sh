@@ -1,14 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # nodes: 2
+# reuses: pair
 # Verifies that a kill by the OOM killer is named as such, that another kill is not, that a migration checks
 # the huge pages of its target, and that a container sees its memory limit.
-export CLUSTER=${TEST_TOP:?}/tests/vm/cluster
-. "$TEST_TOP/tests/net/lib.sh"
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
-cluster_up 2
-cluster_form 2
-long_lease
+reuse_cluster 2
 last_line() { on n1 netctl logs "$1" 2>/dev/null | tail -n 1 | has "$2"; }
 
 on n1 ssi-run --detach --name other sleep 1000
@@ -22,6 +20,7 @@ wait_for "the cause in the other log" 10 last_line other 'killed by signal 9'
 on n1 journalctl -u netd | has "hog was killed by the kernel's OOM killer"
 
 step "the target needs enough huge pages"
+at_exit 'for node in n1 n2; do on $node sysctl -q vm.nr_hugepages=0; done'
 on n1 sysctl -q vm.nr_hugepages=4
 on n1 ssi-run --detach --name huge python3 -uc 'import mmap, time
 MAP_HUGETLB = 0x40000

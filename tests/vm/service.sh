@@ -1,16 +1,67 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 900
-# Runs Debian's redis-server.service under ssi-run, with the drop-in from `netctl unit`, on the stock
-# kernel. Verifies start, freeze and thaw, and migration; that systemctl on the home node still controls the
-# migrated service; that netssi-drain.service migrates it away; and that it survives a shutdown of its home
-# node.
+# timeout: 1500
+# Runs Debian's nginx.service and redis-server.service under ssi-run, with the drop-in from `netctl unit`, on the stock
+# kernel. nginx, whose processes have different UIDs, migrates during a download. For Redis, the test verifies start,
+# freeze and thaw; that netssi-drain.service migrates it away; and that it survives a shutdown of its home node.
+# systemctl on the home node must keep controlling both.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
-long_lease
+tmpdir
+
+page() { on client timeout 10 curl -s "http://$VIP/" | has 'Welcome to nginx'; }
+workers() { on "$1" pgrep -c -u www-data -x nginx; }
+nginx_is() { [ "$(on n1 systemctl is-active nginx || :)" = "$1" ]; }
+
+for node in n1 n2 n3; do
+	on $node sysctl -qw net.ipv4.tcp_wmem='4096 16384 262144'
+	on $node sh -c 'mkdir -p /var/www/html && seq 400000 >/var/www/html/numbers && touch -d @1 /var/www/html/numbers'
+done
+want=$(seq 400000 | sha256sum)
+
+step "start nginx"
+on n1 sh -c 'mkdir -p /etc/systemd/system/nginx.service.d && netctl unit nginx >/etc/systemd/system/nginx.service.d/netssi.conf
+	echo "send_timeout 1h;" >/etc/nginx/conf.d/test.conf
+	systemctl daemon-reload && systemctl start nginx' || fail "$(on n1 journalctl -u nginx -n 20 --no-pager)"
+wait_for "the page" 20 page
+assert nginx_is active
+many=$(workers n1)
+
+for node in n2 n1; do
+	step "migrate to $node during a download"
+	# The reader pauses until the migration is over. The small buffers keep most of the file on the server.
+	on client sh -c "rm -f /run/go; echo 4096 65536 65536 >/proc/sys/net/ipv4/tcp_rmem
+		curl -s http://$VIP/numbers | { head -c 100000; until [ -e /run/go ]; do sleep 1; done; cat; }" >"$TMP/got" &
+	download=$!
+	some() { [ "$(stat -c %s "$TMP/got")" -ge 100000 ]; }
+	wait_for "the download has started" 20 some
+	on n3 netctl migrate nginx $node | tee "$TMP/out"
+	has ' 1 socket' <"$TMP/out" || fail "the download was not migrated"
+	on client touch /run/go
+	wait_get n3 "ports :80" '.[0].node' $node
+	assert page
+	assert_eq "$(workers $node)" "$many" "workers on $node"
+	wait $download
+	assert_eq "$(sha256sum <"$TMP/got")" "$want" "checksum of the download"
+	assert nginx_is active
+
+	step "systemctl reload on n1 reaches the service on $node"
+	was=$(on $node pgrep -u www-data -x nginx | sort)
+	on n1 systemctl reload nginx
+	others() { [ "$(on $node pgrep -u www-data -x nginx | sort)" != "$was" ]; }
+	wait_for "new workers" 20 others
+	wait_for "the page" 10 page
+done
+
+step "systemctl stop on n1 stops the service on n2"
+on n3 netctl migrate nginx n2
+on n1 systemctl stop nginx
+assert nginx_is inactive
+wait_get n2 apps length 0 20
+assert_fails 7 on client curl -s --max-time 10 "http://$VIP/"
 
 for node in n1 n2 n3; do
 	# Copy the directory up, because overlayfs cannot rename a directory from a lower layer.
@@ -25,7 +76,7 @@ on n1 sh -c 'mkdir -p /etc/systemd/system/redis-server.service.d
 	systemctl daemon-reload'
 limits() { on "$1" sh -c 'cd /sys/fs/cgroup/ssi.slice/ssi-redis-server.scope && cat memory.max pids.max' | xargs; }
 has_limits() { [ "$(limits "$1")" = "$((100 << 20)) 40" ]; }
-step "start the service"
+step "start Redis"
 on n1 systemctl start redis-server || fail "$(on n1 journalctl -u redis-server -n 20 --no-pager)"
 wait_for "an answer" 20 answers
 cli set kept one

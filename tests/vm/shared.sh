@@ -2,13 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
+# reuses: pair
 # Tests a load-balanced port on the stock kernel, where systemd manages the backends' cgroups, listen()
 # blocks until the port is claimed, and ssi_core holds the packets of a migrating backend.
-CLUSTER=$TEST_TOP/tests/vm/cluster
-NODES=2
-. "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up
-cluster_vip
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
+reuse_cluster 2
 tmpdir
 serve() { redis "$1" --share --name web; }
 shares() { wait_get n1 "ports :6379" '[.[] | "\(.node):\(.share)"] | sort | join(" ")' "$1" 20; }
@@ -37,3 +35,4 @@ on n1 netctl port add :9001-9063 node n1 --share
 assert_fails 125 on n2 ssi-run --share --name over socat TCP4-LISTEN:9064 /dev/null 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '64 ports are already load-balanced'
 on n2 journalctl -u netd | has 'cannot load-balance port 9064'
+on n1 netctl port del :9001-9063

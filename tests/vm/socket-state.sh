@@ -2,17 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
+# reuses: pair
 # Verifies that the socket state of tests/net/state/socket-state.sh also survives when ssi_core migrates the
 # TCP connections, and that the TLS ULP blocks migration only once it has keys.
-CLUSTER=$TEST_TOP/tests/vm/cluster
-. "${TEST_TOP:?}/tests/net/lib.sh"
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
 . "$TEST_TOP/tests/net/support/socket_states.sh"
-NETDIR=$VMDIR
+reuse_cluster 2
 cp "$TEST_TOP/tests/net/support/socket_states.py" "$NETDIR/share/"
-at_exit "rm -f '$NETDIR/share/socket_states.py'"
-cluster_up 2
-cluster_vip 2
-on n1 netctl set lease_ms 10000
 
 step "the state survives a migration by ssi_core"
 sockets_start errors,paths,options $VIP

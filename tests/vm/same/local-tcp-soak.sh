@@ -5,10 +5,11 @@
 # layer: postgresql default-jre-headless nodejs gunicorn
 # Soak test of the TCP bypass. Real servers and their clients run on one node, alternately with the bypass
 # and with plain TCP. There must be no errors, and the data received by the clients must have the same
-# checksum in both modes. SOAK_SECONDS (3600 in soak, otherwise 0) is divided among PROGRAMS. Each program runs
-# at least once in each mode.
+# checksum in both modes. SOAK_SECONDS (3600 in soak, otherwise 0) is divided among PROGRAMS (seven in soak,
+# otherwise two). Each program runs at least once in each mode.
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
-: "${SOAK_SECONDS:=$(by_size 0 0 3600)}" "${PROGRAMS:=redis nginx iperf postgres java node gunicorn}"
+: "${SOAK_SECONDS:=$(by_size 0 0 3600)}"
+: "${PROGRAMS:=redis nginx $(by_size '' '' 'iperf postgres java node gunicorn')}"
 cluster_up 1
 cluster_vip 1
 on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease

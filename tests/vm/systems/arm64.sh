@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 7200
 # nodes: 0
-# Two emulated arm64 guests with the cross-built bundle run the basic migration and the table of process states.
-# They also verify what differs on arm64: registers, blocked calls and the refusal of another platform. `make soak` runs
-# each process state on its own, and more refusals. Set STEPS to select steps.
+# Two emulated arm64 guests with the cross-built bundle run the basic migration and verify the registers. `make soak`
+# adds the table of process states, blocked calls, the installer and the refusal of another platform. Set STEPS to
+# select steps.
 # shellcheck disable=SC2016
 [ -n "${SYSTEM-}" ] || exec "$TEST_TOP/tests/system" arm64 "$0"
 export CLUSTER=$TEST_TOP/tests/vm/cluster NODES=2 SLOW=2 SLACK=${SLACK:-20}
@@ -87,7 +87,7 @@ on n1 ssi-run --detach --name first sleep 1d
 wait_for "the first migration" 15 on n1 netctl migrate first n2
 end_applications
 export FORMED=1 # booting the guests again would take minutes
-for name in ${STEPS-basic table calls registers installer platform}; do
+for name in ${STEPS-$(by_size 'basic registers' 'basic registers' 'basic table calls registers installer platform')}; do
 	step "$name, after $SECONDS s"
 	$name
 	end_applications

@@ -19,10 +19,11 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/loaders/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines file_writes open_sockets task_state tcp_connections)
-$(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines exited file_writes open_sockets remapped task_state tcp_connections)
+$(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
-	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new && mv $@.new $@
+	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
+	$(Q)echo "#define $*_DIGEST \"$$(sha256sum <$@.new | cut -c1-16)\"" >>$@.new && mv $@.new $@
 
 # LSM programs for port claims. They need ssi_core and BPF LSM.
 $(call bpf_obj,bpf/ports/claim_hooks.bpf.c)

@@ -31,8 +31,13 @@ struct task_struct {
 
 #pragma clang attribute pop
 
-const volatile __u32 reader; /* the namespace whose PIDs index the table */
-__u64 slots[EXITED_SLOTS];
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct exited_table);
+} table SEC(".maps");
 
 static __always_inline struct upid *upid_at(struct pid *pid, unsigned int level)
 {
@@ -43,18 +48,21 @@ static __always_inline struct upid *upid_at(struct pid *pid, unsigned int level)
 SEC("raw_tp/sched_process_exit")
 int note_exit(struct bpf_raw_tracepoint_args *ctx)
 {
+	struct exited_table *exits = bpf_map_lookup_elem(&table, &(__u32){0});
 	struct task_struct *task = (void *)ctx->args[0];
 	struct pid *pid = BPF_CORE_READ(task, group_leader, thread_pid);
 	unsigned int level = BPF_CORE_READ(pid, level);
 
+	if (!exits)
+		return 0;
 	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
 		struct upid *seen = upid_at(pid, i), *below = upid_at(pid, i < level ? i + 1 : i);
 		__u64 nr;
 
-		if (BPF_CORE_READ(seen, ns, ns.inum) != reader)
+		if (BPF_CORE_READ(seen, ns, ns.inum) != exits->reader)
 			continue;
 		nr = (__u32)BPF_CORE_READ(seen, nr);
-		slots[nr % EXITED_SLOTS] = nr << 32 | BPF_CORE_READ(below, ns, ns.inum);
+		exits->slots[nr % EXITED_SLOTS] = nr << 32 | BPF_CORE_READ(below, ns, ns.inum);
 		break;
 	}
 	return 0;

@@ -3,6 +3,13 @@
 #ifndef SSI_BPF_EXITED_H
 #define SSI_BPF_EXITED_H
 
+#include <linux/types.h>
+
 #define EXITED_SLOTS 32768 /* indexed by PID; twice the default length of a fanotify queue */
+
+struct exited_table {
+	__u64 reader; /* the namespace whose PIDs index the slots */
+	__u64 slots[EXITED_SLOTS];
+};
 
 #endif

@@ -13,6 +13,8 @@
 #include <bpf/bpf_helpers.h>
 #include <bpf/bpf_tracing.h>
 
+#include "remapped.h"
+
 #define TABLE	  (2ULL << 20) /* bytes mapped by one page table */
 #define PROCESSES 16384
 
@@ -33,13 +35,18 @@ struct {
 	__type(value, __u64); /* CLOCK_MONOTONIC, ns */
 } remapped_at SEC(".maps");
 
-__u64 ns_dev, ns_ino; /* identify the PID namespace */
-__u64 last_at;	      /* time of the last remap by any of its processes */
-__u64 lost_at;	      /* time of the last remap that did not fit in the map */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct remap_watch);
+} watch SEC(".maps");
 
-SEC("kprobe/move_page_tables")
+SEC("kprobe/" REMAP_FUNCTION)
 int note_remap(struct pt_regs *ctx)
 {
+	struct remap_watch *w = bpf_map_lookup_elem(&watch, &(__u32){0});
 	struct bpf_pidns_info who = {};
 	__u64 from, to, len, now;
 
@@ -56,12 +63,12 @@ int note_remap(struct pt_regs *ctx)
 	}
 	if ((from ^ to) % TABLE || from % TABLE + len < TABLE)
 		return 0;
-	if (bpf_get_ns_current_pid_tgid(ns_dev, ns_ino, &who, sizeof(who)))
+	if (!w || bpf_get_ns_current_pid_tgid(w->ns_dev, w->ns_ino, &who, sizeof(who)))
 		return 0;
 	now = bpf_ktime_get_ns();
 	if (bpf_map_update_elem(&remapped_at, &who.tgid, &now, BPF_ANY))
-		lost_at = now;
-	last_at = now;
+		w->lost_at = now;
+	w->last_at = now;
 	return 0;
 }
 

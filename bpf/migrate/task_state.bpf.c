@@ -21,13 +21,23 @@
 #define HASH(hash, word)	       (((hash) ^ (word)) * 0x100000001b3ULL)
 
 #define SECURITY_WORDS 16
+#define READERS_MAX    256
 #define LIST_MAX       (1 << 16)
 #define CPU_TIME_MIN   250000000ULL /* ns; less is not worth a note */
 
 /*
- * The record is too large for the stack. Each supervisor has its own copy and reads one iterator at a time.
+ * A record is too large for the stack. The node's supervisors share these programs and can preempt each other, so
+ * each reader has an entry while it describes a thread.
  */
-static struct task_thread out;
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, READERS_MAX);
+	__type(key, __u64); /* the reader's thread */
+	__type(value, struct task_thread);
+} records SEC(".maps");
+
+static const struct task_thread blank = {.kind = TASK_THREAD,
+					 .value = {[0 ... TASK_ATTRIBUTES - 1] = TASK_UNKNOWN}};
 
 static __always_inline __u64 word_at(const void *address)
 {
@@ -49,10 +59,10 @@ static __always_inline int number_at(struct task_struct *task, unsigned int leve
 	return (int)word_at((void *)ADDRESS(pid, numbers) + level * bpf_core_type_size(struct upid));
 }
 
-static __always_inline void set_trait(enum task_trait trait, __u64 present)
+static __always_inline void set_trait(struct task_thread *out, enum task_trait trait, __u64 present)
 {
 	if (present)
-		out.traits |= 1U << trait;
+		out->traits |= 1U << trait;
 }
 
 /* ---- memory policies ---- */
@@ -75,69 +85,69 @@ static __always_inline __u64 policy_nodes(struct mempolicy *policy)
 
 /* ---- credentials and keys ---- */
 
-static __noinline void read_keys(struct cred *cred)
+static __noinline void read_keys(struct task_thread *out, struct cred *cred)
 {
 	struct key *session;
 
 	if (!HAS(cred, session_keyring))
 		return;
-	set_trait(TRAIT_OWN_KEYRING,
+	set_trait(out, TRAIT_OWN_KEYRING,
 		  BPF_CORE_READ(cred, process_keyring) || BPF_CORE_READ(cred, thread_keyring));
 	session = BPF_CORE_READ(cred, session_keyring);
-	out.session_keyring = session && BPF_CORE_READ(session, keys.nr_leaves_on_tree)
-				      ? BPF_CORE_READ(session, serial)
-				      : 0;
+	out->session_keyring = session && BPF_CORE_READ(session, keys.nr_leaves_on_tree)
+				       ? BPF_CORE_READ(session, serial)
+				       : 0;
 }
 
-static __noinline void read_credentials(struct cred *cred)
+static __noinline void read_credentials(struct task_thread *out, struct cred *cred)
 {
 	__u64 *security = (__u64 *)OPTIONAL(cred, security, 0);
 
-	out.value[ATTR_UID] = BPF_CORE_READ(cred, uid.val);
-	out.value[ATTR_EUID] = BPF_CORE_READ(cred, euid.val);
-	out.value[ATTR_SUID] = BPF_CORE_READ(cred, suid.val);
-	out.value[ATTR_FSUID] = BPF_CORE_READ(cred, fsuid.val);
-	out.value[ATTR_GID] = BPF_CORE_READ(cred, gid.val);
-	out.value[ATTR_EGID] = BPF_CORE_READ(cred, egid.val);
-	out.value[ATTR_SGID] = BPF_CORE_READ(cred, sgid.val);
-	out.value[ATTR_FSGID] = BPF_CORE_READ(cred, fsgid.val);
-	out.value[ATTR_GROUPS] = BPF_CORE_READ(cred, group_info, ngroups);
-	out.value[ATTR_CAP_INHERITABLE] = word_at(ADDRESS(cred, cap_inheritable));
-	out.value[ATTR_CAP_PERMITTED] = word_at(ADDRESS(cred, cap_permitted));
-	out.value[ATTR_CAP_EFFECTIVE] = word_at(ADDRESS(cred, cap_effective));
-	out.value[ATTR_CAP_BOUNDING] = word_at(ADDRESS(cred, cap_bset));
-	out.value[ATTR_CAP_AMBIENT] = word_at(ADDRESS(cred, cap_ambient));
-	out.value[ATTR_SECUREBITS] = BPF_CORE_READ(cred, securebits);
+	out->value[ATTR_UID] = BPF_CORE_READ(cred, uid.val);
+	out->value[ATTR_EUID] = BPF_CORE_READ(cred, euid.val);
+	out->value[ATTR_SUID] = BPF_CORE_READ(cred, suid.val);
+	out->value[ATTR_FSUID] = BPF_CORE_READ(cred, fsuid.val);
+	out->value[ATTR_GID] = BPF_CORE_READ(cred, gid.val);
+	out->value[ATTR_EGID] = BPF_CORE_READ(cred, egid.val);
+	out->value[ATTR_SGID] = BPF_CORE_READ(cred, sgid.val);
+	out->value[ATTR_FSGID] = BPF_CORE_READ(cred, fsgid.val);
+	out->value[ATTR_GROUPS] = BPF_CORE_READ(cred, group_info, ngroups);
+	out->value[ATTR_CAP_INHERITABLE] = word_at(ADDRESS(cred, cap_inheritable));
+	out->value[ATTR_CAP_PERMITTED] = word_at(ADDRESS(cred, cap_permitted));
+	out->value[ATTR_CAP_EFFECTIVE] = word_at(ADDRESS(cred, cap_effective));
+	out->value[ATTR_CAP_BOUNDING] = word_at(ADDRESS(cred, cap_bset));
+	out->value[ATTR_CAP_AMBIENT] = word_at(ADDRESS(cred, cap_ambient));
+	out->value[ATTR_SECUREBITS] = BPF_CORE_READ(cred, securebits);
 	for (int i = 0; security && i < SECURITY_WORDS; i++) {
 		__u64 word = word_at(security + i);
 
 		barrier_var(word);
-		out.security_words |= (__u32)((word | -word) >> 63)
-				      << i; /* a branch would multiply the paths */
+		out->security_words |= (__u32)((word | -word) >> 63)
+				       << i; /* a branch would multiply the paths */
 	}
-	read_keys(cred);
+	read_keys(out, cred);
 }
 
 /* ---- threads ---- */
 
-static __noinline void read_scheduling(struct task_struct *task)
+static __noinline void read_scheduling(struct task_thread *out, struct task_struct *task)
 {
 	struct mempolicy *policy = (void *)OPTIONAL(task, mempolicy, 0);
 	__u32 size = bpf_core_field_size(task->cpus_mask);
 
-	out.value[ATTR_NICE] = BPF_CORE_READ(task, static_prio);
-	out.value[ATTR_POLICY] = policy_mode(policy);
-	out.value[ATTR_POLICY_NODES] = policy_nodes(policy);
-	bpf_probe_read_kernel(out.cpus, size < sizeof(out.cpus) ? size : sizeof(out.cpus),
+	out->value[ATTR_NICE] = BPF_CORE_READ(task, static_prio);
+	out->value[ATTR_POLICY] = policy_mode(policy);
+	out->value[ATTR_POLICY_NODES] = policy_nodes(policy);
+	bpf_probe_read_kernel(out->cpus, size < sizeof(out->cpus) ? size : sizeof(out->cpus),
 			      ADDRESS(task, cpus_mask));
-	set_trait(TRAIT_DEADLINE, BPF_CORE_READ(task, policy) > SCHED_IDLE);
-	set_trait(TRAIT_CORE_COOKIE, OPTIONAL(task, core_cookie, 0));
-	set_trait(TRAIT_SCHED_HINTS, OPTIONAL(task, se.custom_slice, 0));
+	set_trait(out, TRAIT_DEADLINE, BPF_CORE_READ(task, policy) > SCHED_IDLE);
+	set_trait(out, TRAIT_CORE_COOKIE, OPTIONAL(task, core_cookie, 0));
+	set_trait(out, TRAIT_SCHED_HINTS, OPTIONAL(task, se.custom_slice, 0));
 	if (HAS(task, uclamp_req))
-		set_trait(TRAIT_SCHED_HINTS,
+		set_trait(out, TRAIT_SCHED_HINTS,
 			  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[0].user_defined) |
 				  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[1].user_defined));
-	set_trait(TRAIT_CPU_TIME,
+	set_trait(out, TRAIT_CPU_TIME,
 		  BPF_CORE_READ(task, se.sum_exec_runtime) + BPF_CORE_READ(task, signal, sum_sched_runtime) >=
 			  CPU_TIME_MIN);
 }
@@ -150,27 +160,28 @@ static __always_inline __u64 rseq_address(struct task_struct *task)
 				       : OPTIONAL(task, rseq, TASK_UNKNOWN);
 }
 
-static __noinline void read_controls(struct task_struct *task)
+static __noinline void read_controls(struct task_thread *out, struct task_struct *task)
 {
 	__u64 atomic = BPF_CORE_READ(task, atomic_flags), flags = BPF_CORE_READ(task, flags);
 
-	out.value[ATTR_NO_NEW_PRIVS] = BIT(atomic, PFA_NO_NEW_PRIVS);
-	out.value[ATTR_STORE_BYPASS] = (atomic >> PFA_SPEC_SSB_DISABLE & 3) | BIT(atomic, PFA_SPEC_SSB_NOEXEC)
-										      << 2;
-	out.value[ATTR_INDIRECT_BRANCH] = atomic >> PFA_SPEC_IB_DISABLE & 3;
-	out.value[ATTR_MCE_KILL] = BIT(flags, PF_MCE_PROCESS_BIT) | BIT(flags, PF_MCE_EARLY_BIT) << 1;
-	out.value[ATTR_IO_FLUSHER] = BIT(flags, PF_MEMALLOC_NOIO_BIT) & BIT(flags, PF_LOCAL_THROTTLE_BIT);
-	out.value[ATTR_SECCOMP] = OPTIONAL(task, seccomp.mode, TASK_UNKNOWN);
-	out.value[ATTR_SIGNAL_STACK] = BPF_CORE_READ(task, sas_ss_sp) + BPF_CORE_READ(task, sas_ss_size);
-	out.value[ATTR_ROBUST_LIST] = OPTIONAL(task, robust_list, TASK_UNKNOWN);
-	out.value[ATTR_TID_ADDRESS] = OPTIONAL(task, clear_child_tid, TASK_UNKNOWN);
-	out.value[ATTR_RSEQ] = rseq_address(task);
-	out.value[ATTR_DEATH_SIGNAL] = BPF_CORE_READ(task, pdeath_signal);
-	out.value[ATTR_PERSONALITY] = BPF_CORE_READ(task, personality);
-	out.value[ATTR_UMASK] = BPF_CORE_READ(task, fs, umask);
-	set_trait(TRAIT_DISPATCH,
+	out->value[ATTR_NO_NEW_PRIVS] = BIT(atomic, PFA_NO_NEW_PRIVS);
+	out->value[ATTR_STORE_BYPASS] = (atomic >> PFA_SPEC_SSB_DISABLE & 3) |
+					BIT(atomic, PFA_SPEC_SSB_NOEXEC) << 2;
+	out->value[ATTR_INDIRECT_BRANCH] = atomic >> PFA_SPEC_IB_DISABLE & 3;
+	out->value[ATTR_MCE_KILL] = BIT(flags, PF_MCE_PROCESS_BIT) | BIT(flags, PF_MCE_EARLY_BIT) << 1;
+	out->value[ATTR_IO_FLUSHER] = BIT(flags, PF_MEMALLOC_NOIO_BIT) & BIT(flags, PF_LOCAL_THROTTLE_BIT);
+	out->value[ATTR_SECCOMP] = OPTIONAL(task, seccomp.mode, TASK_UNKNOWN);
+	out->value[ATTR_SIGNAL_STACK] = BPF_CORE_READ(task, sas_ss_sp) + BPF_CORE_READ(task, sas_ss_size);
+	out->value[ATTR_ROBUST_LIST] = OPTIONAL(task, robust_list, TASK_UNKNOWN);
+	out->value[ATTR_TID_ADDRESS] = OPTIONAL(task, clear_child_tid, TASK_UNKNOWN);
+	out->value[ATTR_RSEQ] = rseq_address(task);
+	out->value[ATTR_DEATH_SIGNAL] = BPF_CORE_READ(task, pdeath_signal);
+	out->value[ATTR_PERSONALITY] = BPF_CORE_READ(task, personality);
+	out->value[ATTR_UMASK] = BPF_CORE_READ(task, fs, umask);
+	set_trait(out, TRAIT_DISPATCH,
 		  BIT(OPTIONAL(task, thread_info.syscall_work, 0), SYSCALL_WORK_USER_DISPATCH));
-	set_trait(TRAIT_IO_PORTS, OPTIONAL(task, thread.io_bitmap, 0) | OPTIONAL(task, thread.iopl_emul, 0));
+	set_trait(out, TRAIT_IO_PORTS,
+		  OPTIONAL(task, thread.io_bitmap, 0) | OPTIONAL(task, thread.iopl_emul, 0));
 }
 
 static __always_inline __u64 has_undo_entries(struct sem_undo_list *list)
@@ -179,25 +190,27 @@ static __always_inline __u64 has_undo_entries(struct sem_undo_list *list)
 }
 
 /* CRIU assumes that all threads share these resources with the main thread. */
-static __noinline void read_sharing(struct task_struct *task, struct task_struct *leader)
+static __noinline void read_sharing(struct task_thread *out, struct task_struct *task,
+				    struct task_struct *leader)
 {
 	struct sem_undo_list *undo = (void *)OPTIONAL(task, sysvsem.undo_list, 0);
 
 	if (!BPF_CORE_READ(leader, nsproxy)) /* the main thread has exited, which has its own refusal */
 		return;
-	out.value[ATTR_OWN_FS] = BPF_CORE_READ(task, fs) != BPF_CORE_READ(leader, fs);
-	set_trait(TRAIT_OWN_FILES, BPF_CORE_READ(task, files) != BPF_CORE_READ(leader, files));
-	set_trait(TRAIT_OWN_ROOT,
+	out->value[ATTR_OWN_FS] = BPF_CORE_READ(task, fs) != BPF_CORE_READ(leader, fs);
+	set_trait(out, TRAIT_OWN_FILES, BPF_CORE_READ(task, files) != BPF_CORE_READ(leader, files));
+	set_trait(out, TRAIT_OWN_ROOT,
 		  BPF_CORE_READ(task, fs, root.dentry) != BPF_CORE_READ(leader, fs, root.dentry));
-	set_trait(TRAIT_OWN_NAMESPACES,
+	set_trait(out, TRAIT_OWN_NAMESPACES,
 		  BPF_CORE_READ(task, nsproxy, mnt_ns) != BPF_CORE_READ(leader, nsproxy, mnt_ns) ||
 			  BPF_CORE_READ(task, nsproxy, net_ns) != BPF_CORE_READ(leader, nsproxy, net_ns) ||
 			  BPF_CORE_READ(task, nsproxy, ipc_ns) != BPF_CORE_READ(leader, nsproxy, ipc_ns) ||
 			  BPF_CORE_READ(task, nsproxy, uts_ns) != BPF_CORE_READ(leader, nsproxy, uts_ns));
 	if (has_undo_entries(undo))
-		set_trait(TRAIT_SHARED_UNDO, (__u64)undo != OPTIONAL(leader, sysvsem.undo_list, 0) ||
-						     BPF_CORE_READ(undo, refcnt.refs.counter) >
-							     BPF_CORE_READ(task, signal, nr_threads));
+		set_trait(out, TRAIT_SHARED_UNDO,
+			  (__u64)undo != OPTIONAL(leader, sysvsem.undo_list, 0) ||
+				  BPF_CORE_READ(undo, refcnt.refs.counter) >
+					  BPF_CORE_READ(task, signal, nr_threads));
 }
 
 /* ---- processes ---- */
@@ -218,18 +231,18 @@ static __always_inline __u32 own_pkeys(struct mm_struct *mm)
 	       ~(1U << (BPF_CORE_READ(mm, context.execute_only_pkey) & 31));
 }
 
-static __noinline void read_address_space(struct mm_struct *mm)
+static __noinline void read_address_space(struct task_thread *out, struct mm_struct *mm)
 {
 	__u64 flags = mm_flags(mm), future = OPTIONAL(mm, def_flags, 0);
 
-	out.value[ATTR_MEMBARRIER] = OPTIONAL(mm, membarrier_state.counter, TASK_UNKNOWN);
-	out.value[ATTR_THP_DISABLED] = BIT(flags, MMF_DISABLE_THP);
-	out.value[ATTR_DUMP_FILTER] = flags >> MMF_DUMP_FILTER_SHIFT & MMF_DUMP_FILTER_BITS;
-	out.value[ATTR_MERGE_ALL] = BIT(flags, MMF_VM_MERGE_ANY);
-	out.value[ATTR_MDWE] = flags >> MMF_HAS_MDWE & 3;
-	out.value[ATTR_LOCK_FUTURE] = BIT(future, VM_LOCKED_BIT) | BIT(future, VM_LOCKONFAULT_BIT) << 1;
-	out.value[ATTR_PKEYS] = own_pkeys(mm);
-	set_trait(TRAIT_LDT, OPTIONAL(mm, context.ldt, 0));
+	out->value[ATTR_MEMBARRIER] = OPTIONAL(mm, membarrier_state.counter, TASK_UNKNOWN);
+	out->value[ATTR_THP_DISABLED] = BIT(flags, MMF_DISABLE_THP);
+	out->value[ATTR_DUMP_FILTER] = flags >> MMF_DUMP_FILTER_SHIFT & MMF_DUMP_FILTER_BITS;
+	out->value[ATTR_MERGE_ALL] = BIT(flags, MMF_VM_MERGE_ANY);
+	out->value[ATTR_MDWE] = flags >> MMF_HAS_MDWE & 3;
+	out->value[ATTR_LOCK_FUTURE] = BIT(future, VM_LOCKED_BIT) | BIT(future, VM_LOCKONFAULT_BIT) << 1;
+	out->value[ATTR_PKEYS] = own_pkeys(mm);
+	set_trait(out, TRAIT_LDT, OPTIONAL(mm, context.ldt, 0));
 }
 
 static __always_inline __u64 may_use_amx(struct task_struct *task)
@@ -243,7 +256,7 @@ static __always_inline __u64 may_use_amx(struct task_struct *task)
 	return BIT(BPF_CORE_READ(fpu, perm.__state_perm), XFEATURE_XTILE_DATA);
 }
 
-static __noinline void read_process(struct task_struct *task)
+static __noinline void read_process(struct task_thread *out, struct task_struct *task)
 {
 	struct signal_struct *signal = BPF_CORE_READ(task, signal);
 	struct sighand_struct *sighand = BPF_CORE_READ(task, sighand);
@@ -255,11 +268,11 @@ static __noinline void read_process(struct task_struct *task)
 		limits = HASH(limits, word_at(limit + 2 * i));
 	for (int i = 0; i < SIGNAL_COUNT; i++)
 		handlers = HASH(handlers, word_at(handler + i * bpf_core_type_size(struct k_sigaction)));
-	out.value[ATTR_LIMITS] = limits;
-	out.value[ATTR_HANDLERS] = handlers;
-	out.value[ATTR_SUBREAPER] = BPF_CORE_READ_BITFIELD_PROBED(signal, is_child_subreaper);
-	out.value[ATTR_AMX] = may_use_amx(task);
-	set_trait(TRAIT_EXIT_SIGNAL, BPF_CORE_READ(task, exit_signal) != SIGCHLD);
+	out->value[ATTR_LIMITS] = limits;
+	out->value[ATTR_HANDLERS] = handlers;
+	out->value[ATTR_SUBREAPER] = BPF_CORE_READ_BITFIELD_PROBED(signal, is_child_subreaper);
+	out->value[ATTR_AMX] = may_use_amx(task);
+	set_trait(out, TRAIT_EXIT_SIGNAL, BPF_CORE_READ(task, exit_signal) != SIGCHLD);
 }
 
 /* ---- SEM_UNDO ---- */
@@ -327,10 +340,10 @@ static long write_next_set(__u32 count, struct undo_walk *walk)
 	return 0;
 }
 
-static __always_inline void write_undo(struct seq_file *seq, struct task_struct *task)
+static __always_inline void write_undo(struct seq_file *seq, struct task_struct *task, __s32 pid)
 {
 	struct sem_undo_list *list = (void *)OPTIONAL(task, sysvsem.undo_list, 0);
-	struct undo_walk walk = {.seq = seq, .record = {.kind = TASK_UNDO, .pid = out.pid}};
+	struct undo_walk walk = {.seq = seq, .record = {.kind = TASK_UNDO, .pid = pid}};
 
 	if (!list)
 		return;
@@ -339,38 +352,48 @@ static __always_inline void write_undo(struct seq_file *seq, struct task_struct 
 	bpf_loop(LIST_MAX, write_next_set, &walk, 0);
 }
 
+static __always_inline void read_thread(struct task_thread *out, struct task_struct *task,
+					struct mm_struct *mm)
+{
+	unsigned int outer = level_of((void *)bpf_get_current_task());
+	struct task_struct *leader = BPF_CORE_READ(task, group_leader);
+
+	out->tid = number_at(task, level_of(task));
+	out->pid = number_at(leader, level_of(task));
+	out->outer_tid = number_at(task, outer);
+	out->outer_pid = number_at(leader, outer);
+	read_credentials(out, BPF_CORE_READ(task, real_cred));
+	read_scheduling(out, task);
+	read_controls(out, task);
+	read_sharing(out, task, leader);
+	if (out->tid == out->pid) {
+		read_process(out, task);
+		read_address_space(out, mm);
+	}
+}
+
 SEC("iter/task")
 int task_threads(struct bpf_iter__task *ctx)
 {
-	unsigned int outer = level_of((void *)bpf_get_current_task());
-	struct task_struct *task = ctx->task, *leader;
+	const __u64 reader = bpf_get_current_pid_tgid();
+	struct task_struct *task = ctx->task;
+	struct task_thread *out;
 	struct mm_struct *mm;
 
 	if (!task)
 		return 0;
-	leader = BPF_CORE_READ(task, group_leader);
 	mm = BPF_CORE_READ(task, mm);
 	if (!mm) /* the thread is exiting */
 		return 0;
-	out.kind = TASK_THREAD;
-	out.tid = number_at(task, level_of(task));
-	out.pid = number_at(leader, level_of(task));
-	out.outer_tid = number_at(task, outer);
-	out.outer_pid = number_at(leader, outer);
-	out.traits = out.security_words = out.session_keyring = 0;
-	for (int i = 0; i < TASK_ATTRIBUTES; i++)
-		*(volatile __u64 *)&out.value[i] = TASK_UNKNOWN;
-	read_credentials(BPF_CORE_READ(task, real_cred));
-	read_scheduling(task);
-	read_controls(task);
-	read_sharing(task, leader);
-	if (out.tid == out.pid) {
-		read_process(task);
-		read_address_space(mm);
-	}
-	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
-	if (out.tid == out.pid)
-		write_undo(ctx->meta->seq, task);
+	bpf_map_update_elem(&records, &reader, &blank, BPF_ANY);
+	out = bpf_map_lookup_elem(&records, &reader);
+	if (!out)
+		return 1; /* read() fails with EAGAIN, and the next one continues with this thread */
+	read_thread(out, task, mm);
+	bpf_seq_write(ctx->meta->seq, out, sizeof(*out));
+	if (out->tid == out->pid)
+		write_undo(ctx->meta->seq, task, out->pid);
+	bpf_map_delete_elem(&records, &reader);
 	return 0;
 }
 

@@ -18,7 +18,7 @@ static struct tcp_connections *loaded;
 
 int fastpath_load(void)
 {
-	loaded = loaded ?: light_skeleton_load(tcp_connections);
+	loaded = loaded ?: light_skeleton_share(tcp_connections);
 	return loaded ? 0 : -errno;
 }
 

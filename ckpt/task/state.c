@@ -115,7 +115,7 @@ int tasks_read(struct tasks *all, int program, pid_t pid)
 
 	if (list < 0)
 		return -errno;
-	/* An iterator returns EAGAIN after a million objects without output. */
+	/* An iterator returns EAGAIN after a million objects without output, or if it has too many readers. */
 	while ((n = read(list, buffer + len, sizeof(buffer) - len)) > 0 || (n < 0 && errno == EAGAIN)) {
 		size_t at = 0, size;
 

@@ -29,6 +29,7 @@
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/net/ipsec.h"
+#include "userland/lib/loaders/kept_programs.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/lib/proto/away_ports.h"
 #include "userland/lib/proto/fence_record.h"
@@ -141,6 +142,14 @@ static void remove_tables(void)
 		return;
 	err = dip_bpf_unpin(NULL);
 	report(err, "the pinned BPF maps and programs in " NETD_BPF_DIR);
+}
+
+static void remove_kept_programs(void)
+{
+	int n = kept_programs_remove();
+
+	if (n)
+		report(n, "the BPF programs that migrations have pinned");
 }
 
 /* Removes only empty cgroups. A running application keeps its cgroup. */
@@ -315,6 +324,7 @@ int leftovers_run(void)
 	}
 	remove_network();
 	remove_tables();
+	remove_kept_programs();
 	if (if_nametoindex(HOLD_DEVICE))
 		report(hold_remove(), "interface " HOLD_DEVICE);
 	remove_bearer();

@@ -15,5 +15,5 @@ $(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) $(addprefix use
 	$(O)/lib/ssi.a -ljansson -lsystemd)
 INSTALL_SBIN += $(O)/bin/ssi-fence
 
-$(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a -lbpf -lelf -lz)
+$(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a)
 INSTALL_LIBEXEC += $(O)/bin/ssi-tmpwatch

@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -157,7 +156,6 @@ static bool start(void)
 	if (group < 0 || busy < 0 || watch_fd(LISTENER) < 0 || watch_fd(group) < 0 || exited_start() < 0)
 		return false;
 	own_ns = exited_namespace_of(getpid());
-	malloc_trim(0); /* libbpf has freed the kernel's BTF */
 	return true;
 }
 

@@ -25,14 +25,14 @@
 #include "deadlines.lskel.h"
 #include "dip.skel.h"
 #include "empty_messages.skel.h"
-#include "exited.skel.h"
+#include "exited.lskel.h"
 #include "file_writes.lskel.h"
 #include "handshakes.skel.h"
 #include "lo_block.skel.h"
 #include "loopback.skel.h"
 #include "loopback_pending.skel.h"
 #include "open_sockets.lskel.h"
-#include "remapped.skel.h"
+#include "remapped.lskel.h"
 #include "task_state.lskel.h"
 #include "tcp_connections.lskel.h"
 #include "unix_access.skel.h"
@@ -119,10 +119,10 @@ int main(void)
 	PROBE(handshakes, "warn", "TCP handshakes that are in progress are not migrated");
 	PROBE(accept_queue, "warn", "UNIX connections that wait for accept() block a migration");
 	PROBE(empty_messages, "warn", "UNIX datagram connections to other programs cannot be migrated");
-	PROBE(exited, "warn", "temporary files that an application has closed are not migrated");
+	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");
 	PROBE(lo_block, "fail", "applications cannot be migrated or checkpointed");
 	if (soft_dirty_works())
-		PROBE(remapped, "warn", "checkpoints and CRIU's pre-copy save all memory each time");
+		PROBE_LIGHT(remapped, "warn", "checkpoints and CRIU's pre-copy save all memory each time");
 
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");

@@ -6,18 +6,17 @@
 #include <linux/nsfs.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <bpf/libbpf.h>
-
 #include "bpf/migrate/exited.h"
-#include "exited.skel.h"
+#include "exited.lskel.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/loaders/bpf_log.h"
+#include "userland/lib/loaders/light_skeleton.h"
 
-static struct exited *probe;
+static struct exited_table *exits; /* shared with the probe */
 
 /* NS_GET_PARENT fails for the caller's own namespace, which ends the walk. */
 static ino_t namespace_of_living(pid_t pid)
@@ -39,19 +38,20 @@ static ino_t namespace_of_living(pid_t pid)
 
 int exited_start(void)
 {
-	bpf_log_begin();
-	probe = exited__open();
-	if (!probe)
+	struct exited *probe = light_skeleton_load(exited);
+
+	exits = probe ? light_skeleton_map_value(probe->maps.table.map_fd, sizeof(*exits)) : NULL;
+	if (!exits)
 		return -errno;
-	probe->rodata->reader = (uint32_t)namespace_of_living(getpid());
-	return exited__load(probe) ?: exited__attach(probe);
+	exits->reader = namespace_of_living(getpid());
+	return exited__attach(probe);
 }
 
 /* The probe runs before the process disappears from /proc, so one of the two sources has the answer. */
 ino_t exited_namespace_of(pid_t pid)
 {
 	ino_t ns = namespace_of_living(pid);
-	uint64_t slot = __atomic_load_n(&probe->bss->slots[(uint32_t)pid % EXITED_SLOTS], __ATOMIC_ACQUIRE);
+	uint64_t slot = __atomic_load_n(&exits->slots[(uint32_t)pid % EXITED_SLOTS], __ATOMIC_ACQUIRE);
 
 	return ns ?: slot >> 32 == (uint32_t)pid ? (uint32_t)slot : 0;
 }

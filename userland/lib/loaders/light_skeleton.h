@@ -8,6 +8,9 @@
 #define SSI_LIGHT_SKELETON_H
 
 #include <errno.h>
+#include <sys/mman.h>
+
+#include "userland/lib/loaders/kept_programs.h"
 
 #define LIGHT_SKELETON_ATTEMPTS 5 /* the verifier fails with EAGAIN if a signal is pending */
 
@@ -21,5 +24,30 @@
 		while (!loaded_ && errno == EAGAIN && --attempts_); \
 		loaded_;                                            \
 	})
+
+/*
+ * Like light_skeleton_load(), but shares the programs with the whole node; see kept_programs.h. The caller may
+ * use only `progs`, and the programs must keep no state between their runs.
+ */
+#define light_skeleton_share(name)                                                                      \
+	({                                                                                              \
+		struct name *shared_ = name##__open();                                                  \
+		const size_t n_ = sizeof(shared_->progs) / sizeof(int);                                 \
+		if (shared_ && !kept_programs_open(#name, name##_DIGEST, (int *)&shared_->progs, n_)) { \
+			name##__destroy(shared_);                                                       \
+			shared_ = light_skeleton_load(name);                                            \
+			if (shared_)                                                                    \
+				kept_programs_pin(#name, name##_DIGEST, (int *)&shared_->progs, n_);    \
+		}                                                                                       \
+		shared_;                                                                                \
+	})
+
+/* Maps the only value of a BPF_F_MMAPABLE array, which replaces global variables. Returns NULL with errno set. */
+static inline void *light_skeleton_map_value(int map, size_t size)
+{
+	void *value = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
+
+	return value == MAP_FAILED ? NULL : value;
+}
 
 #endif

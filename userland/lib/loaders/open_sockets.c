@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <bpf/bpf.h>
@@ -23,9 +22,8 @@ static void load(void)
 	loaded = light_skeleton_load(open_sockets);
 	if (!loaded)
 		return;
-	cursor = mmap(NULL, sizeof(*cursor), PROT_READ | PROT_WRITE, MAP_SHARED, loaded->maps.cursor.map_fd,
-		      0);
-	if (cursor != MAP_FAILED)
+	cursor = light_skeleton_map_value(loaded->maps.cursor.map_fd, sizeof(*cursor));
+	if (cursor)
 		return;
 	open_sockets__destroy(loaded);
 	loaded = NULL;

@@ -3,28 +3,47 @@
 #include "remapped.h"
 
 #include <errno.h>
+#include <linux/perf_event.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
-#include <time.h>
+#include <unistd.h>
 
 #include <bpf/bpf.h>
-#include <bpf/libbpf.h>
 
-#include "remapped.skel.h"
+#include "bpf/migrate/remapped.h"
+#include "remapped.lskel.h"
+#include "userland/lib/kernel/values.h"
+#include "userland/lib/loaders/light_skeleton.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/loaders/bpf_log.h"
 
 #define MINOR_BITS     20      /* minor bits in the kernel's internal dev_t */
 #define CLOCK_SLACK_NS 1000000 /* ns */
 
 static struct remapped *probe;
-static uint64_t began; /* when watching of this namespace started */
+static struct remap_watch *watch; /* shared with the probe */
+static uint64_t began;		  /* when watching of this namespace started */
 
 uint64_t remapped_now(void)
 {
 	return monotonic_ns() - CLOCK_SLACK_NS;
+}
+
+/* A light skeleton cannot attach to a kprobe. Returns the fd that keeps the program attached, or -errno. */
+static int attach_kprobe(int program)
+{
+	const struct perf_event_attr attr = {
+		.size = sizeof(attr),
+		.type = (__u32)value_read("", PERF_TYPE_MAX, "/sys/bus/event_source/devices/kprobe/type"),
+		.kprobe_func = (uintptr_t)REMAP_FUNCTION,
+	};
+	_close_ int event = (int)syscall(SYS_perf_event_open, &attr, -1, 0, -1, PERF_FLAG_FD_CLOEXEC);
+
+	return event < 0 || ioctl(event, PERF_EVENT_IOC_SET_BPF, program) < 0 ? -errno : take_fd(event);
 }
 
 static int load(void)
@@ -33,11 +52,13 @@ static int load(void)
 
 	if (probe || failed)
 		return failed;
-	bpf_log_begin();
-	probe = remapped__open_and_load();
-	failed = probe ? remapped__attach(probe) : -errno;
-	if (!failed)
-		return 0;
+	probe = light_skeleton_load(remapped);
+	watch = probe ? light_skeleton_map_value(probe->maps.watch.map_fd, sizeof(*watch)) : NULL;
+	failed = watch ? attach_kprobe(probe->progs.note_remap.prog_fd) : -errno;
+	if (failed >= 0)
+		return failed = 0;
+	if (watch)
+		munmap(watch, sizeof(*watch));
 	remapped__destroy(probe);
 	probe = NULL;
 	return failed;
@@ -56,10 +77,10 @@ int remapped_watch(pid_t pid)
 	if (stat(path, &ns) < 0)
 		return -errno;
 	dev = (uint64_t)major(ns.st_dev) << MINOR_BITS | minor(ns.st_dev);
-	if (probe->bss->ns_ino == ns.st_ino && probe->bss->ns_dev == dev)
+	if (watch->ns_ino == ns.st_ino && watch->ns_dev == dev)
 		return 0;
-	probe->bss->ns_dev = dev;
-	probe->bss->ns_ino = ns.st_ino;
+	watch->ns_dev = dev;
+	watch->ns_ino = ns.st_ino;
 	began = remapped_now();
 	return 0;
 }
@@ -69,9 +90,9 @@ bool remapped_since(pid_t inner, uint64_t then)
 	uint32_t key = (uint32_t)inner;
 	uint64_t at;
 
-	if (!probe || began > then || probe->bss->lost_at >= then)
+	if (!probe || began > then || watch->lost_at >= then)
 		return true;
-	if (!inner || probe->bss->last_at < then)
-		return probe->bss->last_at >= then;
-	return bpf_map_lookup_elem(bpf_map__fd(probe->maps.remapped_at), &key, &at) == 0 && at >= then;
+	if (!inner || watch->last_at < then)
+		return watch->last_at >= then;
+	return bpf_map_lookup_elem(probe->maps.remapped_at.map_fd, &key, &at) == 0 && at >= then;
 }

@@ -15,7 +15,7 @@ static struct task_state *loaded;
 
 int task_readers_load(struct task_readers *readers)
 {
-	loaded = loaded ?: light_skeleton_load(task_state);
+	loaded = loaded ?: light_skeleton_share(task_state);
 	if (!loaded)
 		return -errno;
 	if (readers)

@@ -9,8 +9,8 @@ struct task_readers {
 };
 
 /*
- * The first call takes a few milliseconds, so make it before freezing the application. The programs stay
- * loaded. `readers` may be NULL. Returns 0 or -errno.
+ * The first call on a node takes tens of milliseconds, so make it before freezing the application. The programs
+ * stay loaded. `readers` may be NULL. Returns 0 or -errno.
  */
 int task_readers_load(struct task_readers *readers);
 /* Returns the ID of the iterator over the flags of all mappings, or 0. */

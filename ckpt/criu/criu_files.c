@@ -17,16 +17,6 @@
 
 #define WIRE_BYTES 2
 
-struct rpc_field criu_field(struct rpc_reader message, unsigned int number)
-{
-	struct rpc_field f, found = {0};
-
-	while (rpc_next(&message, &f) > 0)
-		if (f.number == number)
-			found = f;
-	return found;
-}
-
 char *criu_file_name(struct rpc_reader entry)
 {
 	struct rpc_field file = criu_field(entry, ENTRY_FILE), sock = criu_field(entry, ENTRY_UNIX);

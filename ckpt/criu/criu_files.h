@@ -56,8 +56,6 @@ enum timer_field {
 };
 enum fifo_field { FIFO_FILE = 3 };
 
-/* Returns a non-repeated field of a message, or all zeros if it is absent. */
-struct rpc_field criu_field(struct rpc_reader message, unsigned int number);
 /*
  * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
  * it. Returns NULL if out of memory.

@@ -133,3 +133,13 @@ int rpc_parse(const char *data, size_t len, struct criu_response *out)
 	}
 	return err;
 }
+
+struct rpc_field criu_field(struct rpc_reader message, unsigned int number)
+{
+	struct rpc_field f, found = {0};
+
+	while (rpc_next(&message, &f) > 0)
+		if (f.number == number)
+			found = f;
+	return found;
+}

@@ -30,6 +30,7 @@
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/hide.h"
+#include "ckpt/preload/huge_pages.h"
 #include "ckpt/preload/memory.h"
 #include "ckpt/preload/mqueue.h"
 #include "ckpt/preload/sockets.h"
@@ -242,6 +243,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		mode = va_arg(more, mode_t);
 		va_end(more);
 	}
+	huge_pages_before_open(dir, path);
 	fd = (int)syscall(SYS_openat, dir, path, flags, mode);
 	memory_opened(path);
 	return fd;

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_CKPT_PRELOAD_HUGE_PAGES_H
+#define SSI_CKPT_PRELOAD_HUGE_PAGES_H
+
+/* Call before CRIU opens a file. */
+void huge_pages_before_open(int dir, const char *path);
+
+#endif

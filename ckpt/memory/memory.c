@@ -34,12 +34,28 @@ static uint64_t status_kb(pid_t pid, const char *field)
 	return (uint64_t)procfs_status(pid, field, 0, 0);
 }
 
+/* RssShmem also counts the code of programs on a tmpfs, such as the root of a node that boots from the network. */
+static uint64_t shared_kb(pid_t pid)
+{
+	const uint64_t resident = status_kb(pid, "RssShmem");
+	_procfs_ struct procfs maps = {0};
+	struct procfs_map map;
+	uint64_t mapped = 0;
+
+	if (resident)
+		maps = procfs_open(pid, "maps");
+	while (mapped < resident && procfs_next_map(&maps, &map))
+		if (map.perms[3] == 's')
+			mapped += (map.end - map.start) >> 10;
+	return mapped < resident ? mapped : resident;
+}
+
 uint64_t ckpt_memory(const pid_t *pids)
 {
 	uint64_t kb = 0;
 
 	for (const pid_t *p = pids; p && *p; p++)
-		kb += status_kb(*p, "RssAnon") + status_kb(*p, "RssShmem");
+		kb += status_kb(*p, "RssAnon") + shared_kb(*p);
 	return kb << 10;
 }
 

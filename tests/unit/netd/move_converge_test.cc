@@ -39,7 +39,7 @@ Outcome play(uint64_t memory, uint64_t hot, double rate, double speed, double st
 
 TEST(MoveEnough, SmallProgramSkipsPreCopy)
 {
-	Outcome o = play(MiB, MiB, 1e6, 1e8);
+	Outcome o = play(4 * MiB, MiB, 1e6, 1e8);
 
 	EXPECT_EQ(o.end, ENOUGH_SMALL);
 	EXPECT_TRUE(o.sent.empty());

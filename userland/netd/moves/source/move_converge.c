@@ -7,12 +7,11 @@
 
 #include <stdbool.h>
 
-#define PRECOPY_MIN_BYTES (2ULL << 20) /* minimum memory size for pre-copy */
-#define SHORT_MS	  100	       /* a last iteration of this length is not worth a throttle */
+#define SHORT_MS 100 /* a last iteration of this length is not worth a throttle */
 
 enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
-	if (n ? sent[n - 1] <= CONVERGED_MAX : memory < PRECOPY_MIN_BYTES)
+	if ((n ? sent[n - 1] : memory) <= CONVERGED_MAX)
 		return ENOUGH_SMALL;
 	if (n > 1 && sent[n - 1] > sent[n - 2] / 4 * 3)
 		return ENOUGH_STEADY;

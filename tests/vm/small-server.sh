@@ -1,0 +1,27 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# nodes: 2
+# reuses: pair
+# Verifies that the migrations of an idle Redis stay cheap on a kernel with transparent huge pages and soft-dirty tracking.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/vm/support/reuse.sh"
+reuse_cluster 2
+
+anonymous_kb() { on "$1" sh -c 'awk "/^RssAnon/ { print \$2 }" /proc/$(pgrep -x redis-server)/status'; }
+kept_programs() { on n2 sh -ec 'for pin in /sys/fs/bpf/netssi-kept-*; do bpftool -j prog show pinned $pin; done' | jq -se 'map(.id)'; }
+
+on n1 grep -qF '[always]' /sys/kernel/mm/transparent_hugepage/enabled
+redis n1
+wait_for "an answer" 20 answers
+before=$(anonymous_kb n1)
+
+step "a process that has disabled huge pages does not grow, and a small one needs no pre-copy"
+for node in n2 n1 n2; do
+	assert_eq "$(get n1 "migrate redis-server $node" '.[0].rounds')" 1 "iterations, including the freeze"
+	assert [ "$(anonymous_kb $node)" -lt $((before + 1024)) ]
+	kept=${kept-$(kept_programs)}
+done
+
+step "a node verifies the programs only once"
+assert_eq "$(kept_programs)" "$kept" "the IDs of the pinned programs"
+assert answers

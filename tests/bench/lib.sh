@@ -43,5 +43,10 @@ calc() { awk "BEGIN { printf \"$1\", $2 }"; }
 holds() { awk "BEGIN { exit !($1) }" && echo true || echo false; }
 median() { tr ' ' '\n' <<<"$*" | sort -g | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 
+# Prints the elapsed and the busy time of a guest with one CPU from /proc/timer_list, in ns. With INSTRUCTIONS, the clock
+# advances by 1 ns for each instruction, so the busy time is the number of instructions.
+# shellcheck disable=SC2016,SC2034
+CLOCKS_AWK='/^now at/ { t = $3 } /(idle|iowait)_sleeptime/ { idle += $NF == "nsecs" ? $(NF - 1) : $NF } END { printf "%.0f %.0f\n", t, t - idle }'
+
 # Comparing the copy with the original would be part of the measured freeze.
 export NETD_VERIFY=0

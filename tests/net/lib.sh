@@ -119,12 +119,13 @@ ask()
 	[ "$line" = . ] || fail "no answer to '$*': $(on n1 netctl logs "$asked")"
 }
 
-# Set BEARER=eth0 to form the cluster over TIPC. Guests stall on a busy host, so they get a long lease. A script in
-# which a node fails can choose the lease with LEASE_MS.
+# Set BEARER=eth0 to form the cluster over TIPC. Guests stall on a busy host, so they get a long lease, and slow
+# kernels (SLOW) get the longest. A script in which a node fails can choose the lease with LEASE_MS.
 cluster_form()
 {
 	local n=${1:-${NODES:-3}} lease=${LEASE_MS-} i
 	[ -z "${FORMED-}" ] || return 0
+	[ "${SLOW:-1}" = 1 ] || lease=${lease:-60000}
 	[[ $CLUSTER != */vm/cluster ]] || lease=${lease:-10000}
 	on n1 netctl init ${BEARER:+--bearer "$BEARER"}
 	[ -z "$lease" ] || on n1 netctl set lease_ms "$lease" >/dev/null
@@ -138,18 +139,7 @@ cluster_form()
 	done
 }
 
-# On a slow kernel (SLOW), loading the data path outlasts both the lease and netctl's timeout, so extend the
-# lease and retry.
-expose()
-{
-	[ -z "${FORMED-}" ] || return 0
-	if [ "${SLOW:-1}" = 1 ]; then
-		on n1 netctl vip add $VIP/24
-		return
-	fi
-	on n1 netctl set lease_ms 60000
-	wait_for "$VIP is exposed" 20 on n1 netctl vip add $VIP/24
-}
+expose() { [ -n "${FORMED-}" ] || on n1 netctl vip add $VIP/24; }
 
 long_lease() { [ -n "${FORMED-}" ] || on n1 netctl set lease_ms 10000 >/dev/null; }
 

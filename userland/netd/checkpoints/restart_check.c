@@ -190,9 +190,10 @@ const struct step restart_program = {.begin = program, .done = on_program_loaded
 static bool await_address(void *arg)
 {
 	struct restart *r = arg;
+	struct datapath *dp = r->netd->datapath;
+	unsigned int polls = datapath_load_pending(dp) ? DATAPATH_LOAD_MS / ADDRESS_POLL_MS : ADDRESS_POLLS;
 
-	return datapath_exposing(r->netd->datapath) && r->steps.tries < ADDRESS_POLLS &&
-	       steps_later(&r->steps);
+	return datapath_exposing(dp) && r->steps.tries < polls && steps_later(&r->steps);
 }
 
 const struct step restart_address = {

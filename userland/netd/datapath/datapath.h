@@ -70,6 +70,12 @@ const char *datapath_node_name(const struct datapath *dp, uint32_t number);
  * that case fn(arg) is called when loading ends.
  */
 bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
+/*
+ * Returns true while the programs or the module are loading, unless an earlier attempt has failed. Loading
+ * runs at normal priority and can take minutes on a busy node, so commands wait up to DATAPATH_LOAD_MS for it.
+ */
+bool datapath_load_pending(const struct datapath *dp);
+#define DATAPATH_LOAD_MS 600000
 bool datapath_synced(const struct datapath *dp);
 const char *datapath_error(const struct datapath *dp); /* NULL if there is no error */
 /* Removes everything from the kernel. Called when the node leaves the cluster. */

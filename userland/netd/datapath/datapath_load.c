@@ -179,10 +179,19 @@ int datapath_load_wait(struct datapath *dp, void (*fn)(void *arg), void *arg)
 	return 0;
 }
 
+static bool programs_are_loading(const struct datapath *dp)
+{
+	return dp->state == DATAPATH_LOADING || dp->state == DATAPATH_RELOADING;
+}
+
 bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
-	return (dp->state == DATAPATH_LOADING || dp->state == DATAPATH_RELOADING) &&
-	       !datapath_load_wait(dp, fn, arg);
+	return programs_are_loading(dp) && !datapath_load_wait(dp, fn, arg);
+}
+
+bool datapath_load_pending(const struct datapath *dp)
+{
+	return (programs_are_loading(dp) && !dp->error[0]) || (dp->module.under_way && !dp->module.failed_ms);
 }
 
 int datapath_load(struct datapath *dp)

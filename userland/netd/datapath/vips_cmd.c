@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "userland/lib/util/json_fields.h"
@@ -25,7 +26,7 @@
 
 #include "userland/lib/util/clock.h"
 
-#define CHECK_MS      30000 /* loading the programs can take long on slow machines */
+#define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
 #define STATE_MS      5000
 #define APPLIED_MS    5000
 #define TURNS_MS      300000 /* nodes attach XDP one at a time; see vips_xdp.c */
@@ -61,7 +62,8 @@ struct request {
 	bool changed;
 	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
 	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
-	uint64_t until_ms; /* uv_now() at which vip-add stops waiting for the XDP turns */
+	uint64_t began_ms; /* uv_now() when vip-add began to wait for the nodes to expose the VIP */
+	uint64_t load_ms;  /* the part of that wait in which a node was loading its data path */
 	uv_timer_t again;
 };
 
@@ -207,7 +209,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
 					v->state[0] ? v->state : NOT_YET, "waits", vips_xdp_waits(dp, v)));
 	}
-	peer_call_answer(call, json_pack("{so}", "vips", list));
+	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_pending(dp)));
 }
 
 /* ---- completing a request ---- */
@@ -257,7 +259,20 @@ static bool any_turn_pending(struct request *r, json_t *answers)
 
 static uint64_t waited_ms(const struct request *r)
 {
-	return uv_now(r->dp->netd->loop) - (r->until_ms - TURNS_MS);
+	return uv_now(r->dp->netd->loop) - r->began_ms - r->load_ms;
+}
+
+/* The time for which a node loads its data path does not count against the other time limits. */
+static void discount_loading(struct request *r, json_t *answers)
+{
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		if (field_true(answer, "loading"))
+			r->load_ms = MIN(r->load_ms + waited_ms(r), DATAPATH_LOAD_MS);
+	}
 }
 
 enum exposure { EXPOSED, EXPOSURE_FAILED, EXPOSURE_PENDING };
@@ -302,12 +317,13 @@ static const char *problem_of(const struct request *r, enum exposure exposure)
 
 static void done_answered(void *arg, json_t *answers)
 {
-	static const uint64_t patience_ms[] = {[EXPOSURE_FAILED] = SETTLE_MS, [EXPOSURE_PENDING] = CHECK_MS};
+	static const uint64_t patience_ms[] = {[EXPOSURE_FAILED] = SETTLE_MS, [EXPOSURE_PENDING] = EXPOSE_MS};
 	struct request *r = arg;
 	json_t *o = vip_json(r->dp, &r->key, &r->value, answers);
 	enum exposure exposure = exposure_of(r, answers, o);
 	bool turns = any_turn_pending(r, answers);
 
+	discount_loading(r, answers);
 	if (waited_ms(r) < (turns ? TURNS_MS : patience_ms[exposure])) {
 		uv_timer_start(&r->again, on_poll, turns ? TURN_MS : 10 * POLL_MS, 0);
 		json_decref(o);
@@ -337,8 +353,8 @@ static void answer_added(struct request *r)
 {
 	json_t *req;
 
-	if (!r->until_ms) {
-		r->until_ms = uv_now(r->dp->netd->loop) + TURNS_MS;
+	if (!r->began_ms) {
+		r->began_ms = uv_now(r->dp->netd->loop);
 		uv_timer_init(r->dp->netd->loop, &r->again);
 		r->again.data = r;
 		r->dp->handles++;
@@ -659,7 +675,7 @@ static void ask_nodes(struct request *r)
 	mac_text(r->value.mac, mac);
 	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
 			r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
-	datapath_ask(r->dp, 0, "vip-check", req, CHECK_MS, add_checked, r);
+	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }
 
@@ -719,7 +735,7 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 		return;
 	}
 	req = json_pack("{sb}", "netfilter", r->value.datapath);
-	datapath_ask(r->dp, 0, "vip-datapath", req, CHECK_MS, datapath_checked, r);
+	datapath_ask(r->dp, 0, "vip-datapath", req, DATAPATH_LOAD_MS, datapath_checked, r);
 	json_decref(req);
 }
 

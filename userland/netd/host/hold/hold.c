@@ -31,7 +31,8 @@ static int remove_device(const char *kind)
 
 int hold_open(struct hold **out, uv_loop_t *loop)
 {
-	int err = hold_core_open(out, loop);
+	/* Asking for an absent module would block the event loop while the kernel runs modprobe. */
+	int err = access("/sys/module/" SSI_CORE_FAMILY, F_OK) ? -ENOENT : hold_core_open(out, loop);
 
 	if (!err)
 		return 0;

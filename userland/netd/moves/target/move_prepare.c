@@ -48,6 +48,15 @@ static bool datapath_is_ready(struct datapath *dp, const char *app)
 	return (datapath_bpf(dp) || !datapath_exposing(dp)) && datapath_serves(dp, app);
 }
 
+/* The source repeats its dry run while the answer has "loading". */
+static json_t *refuse_not_ready(const struct datapath *dp)
+{
+	json_t *answer = answer_error("try again in a moment", "the VIP is not configured on the node yet");
+
+	json_object_set_new(answer, "loading", json_boolean(datapath_load_pending(dp)));
+	return answer;
+}
+
 static json_t *prepare_refuse(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
@@ -70,7 +79,7 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 		return answer_error("choose another node, or repair the link; see `netctl status`",
 				    "the VIP's interface has no link on the node");
 	if (!datapath_is_ready(n->datapath, app))
-		return answer_error("try again in a moment", "the VIP is not configured on the node yet");
+		return refuse_not_ready(n->datapath);
 	return NULL;
 }
 

@@ -158,6 +158,8 @@ class Run:
         auditor = Auditor(world)
         auditor.audit(self.rng)
         while True:
+            # The first round of the default seed has the users' default, which the other tests do not cover.
+            world.set_verify((self.journal.counts["rounds"] + options.seed + options.shard) % 2 == 1)
             getattr(self, options.mode + "_round")()
             auditor.audit(random.Random(self.rng.random()))
             self.journal.count("rounds")

@@ -22,6 +22,7 @@ class World:
         self.location = {}  # the last known node of each application
         self.turns = {workload.name: threading.Lock() for workload in workloads}  # see actions.migrate
         self.duration, self.freeze = 0.5, 0.05  # of the last migration, in seconds
+        self.verifies = None  # the setting verify, or None before the first round
         self.begin_round()
 
     def begin_round(self):
@@ -55,12 +56,24 @@ class World:
         self.location[app] = node
         self.journal.count("migrations", "migrations." + app.replace("@", "-").split("-")[0])
 
+    def set_verify(self, verifies):
+        self.cluster.must_on(HOME, "netctl", "set", "verify", "on" if verifies else "off")
+        self.verifies = verifies
+
+    def check_verify(self, result):
+        """The setting verify affects only the migrations that stream memory or data directories."""
+        if "memory_stream_bytes" in result or "data_compared_bytes" in result:
+            self.journal.count("verified" if "verified" in result else "unverified")
+            if self.verifies not in (None, "verified" in result):
+                self.journal.violation("verification", f"the migration has ignored the setting verify: {result}")
+
     def migrate(self, via, app, target):
         result = self.cluster.netctl(via, "migrate", app, target)
         if not result:
             self.targets[app].update(self.nodes if target == "auto" else [target])
         elif result.objects[0].get("changed", True):
             self.migrated(app, result.objects[0]["node"])
+            self.check_verify(result.objects[0])
             # The limits keep a migration that a fault has delayed from distorting these values.
             self.duration = min(result.objects[0]["total_ms"] / 1000, 2 * self.duration)
             self.freeze = min(result.objects[0]["frozen_ms"] / 1000, 2 * self.freeze)

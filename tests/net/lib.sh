@@ -11,6 +11,8 @@
 #   expose                  only add $VIP
 #   long_lease              keep a busy machine from expiring leases, in tests in which no node fails
 #   restart_netd NODE       restart netd, and wait until the node is up and serves its VIPs
+#   migrate_alternating N APP NODE
+#                           migrate with the setting verify off if N is odd and on otherwise; print the JSON result
 #   on NODE CMD...          run CMD on NODE
 #   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
 #   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
@@ -41,8 +43,6 @@ cluster_up()
 		export NETDIR=$TEST_O/net/$TEST_NAME O=$TEST_O
 		# Tests count and kill CRIU's processes, so netd must not start any on its own.
 		export NETD_FASTPATH_TEST=${NETD_FASTPATH_TEST-on-demand}
-		# Every migration compares its copy with the original, unless the script sets this to 0.
-		export NETD_VERIFY=${NETD_VERIFY-1}
 		at_exit cluster_over
 		cluster up --nodes "${1:-${NODES:-3}}" --owner $$
 	elif [ -z "${FORMED-}" ]; then
@@ -129,8 +129,8 @@ cluster_form()
 	[[ $CLUSTER != */vm/cluster ]] || lease=${lease:-10000}
 	on n1 netctl init ${BEARER:+--bearer "$BEARER"}
 	[ -z "$lease" ] || on n1 netctl set lease_ms "$lease" >/dev/null
-	# The guests' netd does not inherit NETD_VERIFY.
-	[[ $CLUSTER != */vm/cluster || ${NETD_VERIFY-1} != 1 ]] || on n1 netctl set verify on >/dev/null
+	# Migrations compare their copy with the original, unless NETD_VERIFY is 0. Old releases lack the setting.
+	[ "${NETD_VERIFY-}" = 0 ] || on n1 sh -c '! netctl set | grep -qw verify || netctl set verify on' >/dev/null
 	for ((i = 2; i <= n; i++)); do
 		on n1 netctl token | on "n$i" netctl join 10.77.0.1 ${BEARER:+--bearer "$BEARER"} --token-file -
 	done
@@ -150,6 +150,20 @@ restart_netd()
 	cluster netd "$1" start
 	wait_get "$1" status '.[0].state' up 20
 	wait_get "$1" vips 'all(.state == "up")' true 20
+}
+
+# Odd numbers select the users' default. The result of the migration shows whether the nodes have compared their copies,
+# which they do only for streamed memory and data directories.
+migrate_alternating()
+{
+	local modes=(on off) result
+	local mode=${modes[$1 % 2]}
+	on n1 netctl set verify "$mode" >/dev/null || return
+	result=$(on n1 netctl migrate "$2" "$3" -j) || return
+	jq -e --arg mode "$mode" '.[0] | has("verified") ==
+		($mode == "on" and (has("memory_stream_bytes") or has("data_compared_bytes")))' <<<"$result" >/dev/null ||
+		fail "the migration did not run with verify $mode: $result"
+	echo "$result"
 }
 
 # Make applications use only their home node's localhost. Call this after cluster_up.

@@ -71,7 +71,8 @@ exercise()
 	COUNTER=$!
 	wait_for "the client's connections" 30 counts_past 0
 	for ((i = 1; i <= MIGRATIONS; i++)); do
-		migrate "$server" "n$((i % 2 + 1))" | jq -c '{node, frozen_ms, connections_by}' | tee "$TMP/result"
+		# The mode changes with every second migration, so that both directions run in both modes.
+		migrate_alternating $((i / 2)) "$server" "n$((i % 2 + 1))" | jq -c '.[0] | {node, frozen_ms, connections_by, verified}' | tee "$TMP/result"
 		[ -z "${BY-}" ] || assert_eq "$(jq -r .connections_by "$TMP/result")" "$BY"
 		wait_for "the client makes progress" 30 counts_past $(($(lines) + 1))
 	done

@@ -101,7 +101,8 @@ shop_over() # NODE: the application's current node
 }
 move() # APP NODE
 {
-	on n1 netctl migrate "$1" "$2" -j 2>"$TMP/err" >"$TMP/move" || fail "$1 to $2: $(cat "$TMP/err")"
+	moves=$((${moves:-0} + 1))
+	(migrate_alternating $moves "$1" "$2") 2>"$TMP/err" >"$TMP/move" || fail "$1 to $2: $(cat "$TMP/err")"
 	jq -r '.[0] | "'"$1"' -> \(.node): frozen for \(.frozen_ms | floor) ms"' "$TMP/move"
 	check_progress
 }

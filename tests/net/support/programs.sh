@@ -5,7 +5,8 @@
 # `cluster_up` and `tmpdir`. MOVES sets the number of migrations (default 6, or 20 in soak). UPGRADES=1
 # simulates a package upgrade before each migration, with different file contents on each node.
 #
-#   round APP [HOOK]  migrate APP to the next node MOVES times, running HOOK after each migration
+#   round APP [HOOK]  migrate APP to the next node MOVES times, alternately without and with the setting
+#                     verify, and run HOOK after each migration
 #   load NAME CMD...  run CMD on the client; it must keep running until /run/over exists
 #   over              create /run/over and check that all loads ran and exited without errors
 #   end APP [SIGNAL]  stop APP and check that it leaves nothing behind
@@ -36,8 +37,8 @@ round()
 	for ((i = 1; i <= MOVES; i++)); do
 		from=n$at at=$((at % 3 + 1)) to=n$at
 		[ -z "$UPGRADES" ] || upgrade $from "$1"
-		on n1 netctl migrate "$1" $to -j 2>"$TMP/err" >"$TMP/move" || fail "migration $i of $1 failed: $(cat "$TMP/err")"
-		jq -r '.[0] | "'"$i $from"' -> \(.node): frozen \(.frozen_ms | floor) ms, \(.sockets) connections, \(.bytes / 1024 | floor) KiB\(if .program then ", \(.program.files) files" else "" end)"' "$TMP/move"
+		(migrate_alternating $i "$1" $to) 2>"$TMP/err" >"$TMP/move" || fail "migration $i of $1 failed: $(cat "$TMP/err")"
+		jq -r '.[0] | "'"$i $from"' -> \(.node): frozen \(.frozen_ms | floor) ms, \(.sockets) connections, \(.bytes / 1024 | floor) KiB\(if .program then ", \(.program.files) files" else "" end)\(if .verified then ", verified" else "" end)"' "$TMP/move"
 		wait_get $to "apps" '.[] | select(.app == "'"$1"'") | "\(.node) \(.state)"' "$to running"
 		load_lives
 		"${@:2}"

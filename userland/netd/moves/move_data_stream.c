@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "move_data_stream.h"
 
-#include "move_memory.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -51,8 +50,7 @@ static bool hand_over(void *arg)
 
 	s->to_undo |= s->data.used;
 	return s->data.used &&
-	       steps_supervisor_fd(&s->steps,
-				   json_pack("{ss sb}", "op", "data-send", "verify", move_verifies(s->netd)),
+	       steps_supervisor_fd(&s->steps, json_pack("{ss sb}", "op", "data-send", "verify", s->verifies),
 				   stream, SUPERVISOR_MS);
 }
 

@@ -2,22 +2,12 @@
 /* The source's steps that set up the memory stream; see move_memory.h. move_rounds.c runs its rounds. */
 #include "move_memory.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 
-#define VERIFY_ENV "NETD_VERIFY" /* the tests set it to 1 */
-
 enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
-
-bool move_verifies(struct netd *n)
-{
-	return member_setting_uint(n->member, "verify") || strcmp(getenv(VERIFY_ENV) ?: "", "1") == 0;
-}
 
 static json_t *offer_of(const struct move_source *s)
 {
@@ -57,7 +47,7 @@ static bool track(void *arg)
 		return false;
 	s->to_undo = true;
 	request = move_image_request("memory-track", s->app);
-	json_object_set_new(request, "verify", json_boolean(move_verifies(s->netd)));
+	json_object_set_new(request, "verify", json_boolean(s->verifies));
 	return steps_supervisor_fd(&s->steps, request, stream, MOVE_PEER_MS);
 }
 

@@ -11,8 +11,6 @@
 
 struct move_source;
 
-/* Returns true if the target compares its copy with the source during the freeze. */
-bool move_verifies(struct netd *n);
 /* Sets s->memory_stream from the target's answer to the dry run of "move-prepare". */
 void move_memory_choose(struct move_source *s, json_t *answer);
 /* Open the stream, and hand it to the source's supervisor. */

@@ -323,6 +323,7 @@ static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
+	s->verifies = member_setting_uint(s->netd->member, "verify");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
 	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);

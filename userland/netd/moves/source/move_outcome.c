@@ -119,6 +119,8 @@ static json_t *source_summary(struct move_source *s)
 	if (s->progress.throttle)
 		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
 	move_data_stream_show(s, o);
+	if (s->verifies && (s->memory_stream || s->data.used))
+		json_object_set_new(o, "verified", json_true());
 	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));

@@ -58,6 +58,7 @@ struct move_source {
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
 	bool memory_stream;    /* the large mappings have a stream of their own; see move_memory.h */
+	bool verifies;	       /* the target compares streamed memory and data with the frozen source */
 	uint64_t memory;       /* the application's memory size in bytes */
 	struct move_sent sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */

@@ -11,6 +11,7 @@
 #   expose                  only add $VIP
 #   long_lease              keep a busy machine from expiring leases, in tests in which no node fails
 #   restart_netd NODE       restart netd, and wait until the node is up and serves its VIPs
+#   gate_criu NODE          make CRIU on NODE wait while /run/shut exists there
 #   migrate_alternating N APP NODE
 #                           migrate with the setting verify off if N is odd and on otherwise; print the JSON result
 #   on NODE CMD...          run CMD on NODE
@@ -151,6 +152,25 @@ restart_netd()
 	wait_get "$1" status '.[0].state' up 20
 	wait_get "$1" vips 'all(.state == "up")' true 20
 }
+
+# gate_criu NODE [CONDITION [LINE...]]: restart netd with a wrapper around CRIU. If the shell command CONDITION succeeds,
+# the wrapper creates /run/at-gate and waits for as long as /run/shut exists. It then runs the LINEs, and then CRIU.
+gate_criu()
+{
+	local node=$1 real
+	# shellcheck disable=SC2016
+	real=$(on "$node" sh -c 'cd /etc/netssi; touch netd.conf; sed -n "s/^criu = //p" netd.conf | tail -n 1')
+	[ "$real" != /etc/netssi/criu ] || real=$(on "$node" sed -n '$s/^exec \([^ ]*\) .*/\1/p' /etc/netssi/criu)
+	printf '%s\n' '#!/bin/sh' "if ${2:-true}; then" \
+		"while [ -e /run/shut ]; do : >/run/at-gate; sleep ${GATE_POLL:-0.05}; done" 'fi' "${@:3}" "exec ${real:-criu} \"\$@\"" |
+		on "$node" sh -c 'cd /etc/netssi && cat >criu && chmod 755 criu && sed -i "/^criu = /d" netd.conf &&
+			echo "criu = /etc/netssi/criu" >>netd.conf'
+	cluster netd "$node" stop
+	cluster netd "$node" start
+}
+# Conditions for gate_criu. netd's test of the fast path does not see /run/netssi/images.
+# shellcheck disable=SC2016
+IN_DUMP='[ -n "$SSI_EVENTS_SAVE" ]' IN_MIGRATION='[ -d /run/netssi/images ]'
 
 # Odd numbers select the users' default. The result of the migration shows whether the nodes have compared their copies,
 # which they do only for streamed memory and data directories.

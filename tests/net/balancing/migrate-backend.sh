@@ -92,15 +92,8 @@ shares "n1:50 n3:50"
 step "the source node fails after the image is transferred, and the backend resumes on the target with its connections"
 wait_for "clients for both" 10 clients_say "n1 n2" who $VIP
 assert_eq "$(clients hold $VIP)" "n1 n2"
-cat >"$NETDIR/share/criu" <<'END'
-#!/bin/sh
-while [ -e /run/shut ]; do sleep 0.05; done
-exec /opt/criu-testing/criu "$@"
-END
-chmod +x "$NETDIR/share/criu"
-on n2 sh -c 'echo "criu = /share/criu" >/etc/netssi/netd.conf; touch /run/shut'
-cluster netd n2 stop
-cluster netd n2 start
+gate_criu n2
+on n2 touch /run/shut
 wait_get n2 vips '[.[].nodes[] | select(.node == "n2") | .state] | unique[]' up 20
 on n1 netctl migrate web@n2 n2 &
 wait_get n1 moves '.[0].step' image-complete 20

@@ -83,17 +83,9 @@ wait_for "no application remains" 5 gone
 on n1 sh -c "cat /var/tmp/whole >/var/tmp/damaged && mv /var/tmp/damaged $D/7/1/data-0.blocks"
 on n1 netctl restart $D | has 'version 7'
 
-# From here on, CRIU waits while /run/shut exists.
-on n1 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" ": >/run/at-gate" \
-	"while [ -e /run/shut ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
-netd_again()
-{
-	cluster netd n1 "$1"
-	cluster netd n1 start
-	wait_get n1 status '.[0].state' up
-	wait_for "the application is ready" 10 runs
-}
-netd_again stop
+gate_criu n1
+wait_get n1 status '.[0].state' up
+wait_for "the application is ready" 10 runs
 half()
 {
 	on n1 sh -c 'rm -f /run/at-gate; : >/run/shut'

@@ -88,11 +88,7 @@ on n3 sh -c 'netctl checkpoint redis-server $0 --keep-connections 5m' $D >/dev/n
 held() { [ "$(get n1 'ports :6379' '.[0].state' 2>/dev/null)" != owned ]; }
 wait_for "the port is held" 5 held
 cluster netd n3 kill
-# From here on, CRIU waits while /run/shut exists.
-# shellcheck disable=SC2016 # expanded on the node
-on n3 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" ": >/run/at-gate" \
-	"while [ -e /run/shut ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
-cluster netd n3 start
+gate_criu n3
 wait_get n3 nodes '[.[] | select(.state == "up")] | length' 3 20
 owned_or_kept() { kept_are 2 || same_value n1 'ports :6379' '.[0].state' owned; }
 wait_for "the port is owned or the connections are kept" 20 owned_or_kept

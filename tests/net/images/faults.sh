@@ -8,10 +8,7 @@
 . "$TEST_TOP/tests/net/support/images/lib.sh"
 cluster_up
 for node in n1 n2; do
-	on $node sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
-	cluster netd $node stop
-	cluster netd $node start
+	gate_criu $node "$IN_MIGRATION"
 done
 cluster_vip
 on n1 netctl set lease_ms 20000

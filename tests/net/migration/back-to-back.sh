@@ -6,12 +6,7 @@
 WAITS_MS=2000 # REMOVAL_MS in moves.c
 cluster_up
 tmpdir
-# shellcheck disable=SC2016
-on n2 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
-	printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.02; done" "exec ${real:-criu} \"\$@\"" >criu
-	chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
-cluster netd n2 stop
-cluster netd n2 start
+gate_criu n2
 cluster_vip
 on n1 netctl set lease_ms 60000
 on n1 ssi-run --detach sleep 1000

@@ -8,15 +8,8 @@
 N=1000
 cluster_up 2
 tmpdir
-# The test of the fast path does not see /run/netssi/images, so it passes the gate.
-for node in n1 n2; do
-	# shellcheck disable=SC2016
-	on $node sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
-		printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep 0.02; done" "exec ${real:-criu} \"\$@\"" >criu
-		chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
-	cluster netd $node stop
-	cluster netd $node start
-done
+gate_criu n1 "$IN_MIGRATION"
+gate_criu n2 "$IN_MIGRATION"
 cluster_vip 2
 on n1 netctl set lease_ms 60000
 redis n1

@@ -4,11 +4,7 @@
 # runs afterwards and that the cluster records its node correctly.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-# CRIU on n1 waits while /run/shut exists, which holds a migration before the freeze.
-on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
-cluster netd n1 stop
-cluster netd n1 start
+gate_criu n1 # holds a migration before the freeze
 cluster_vip
 tmpdir
 

@@ -9,15 +9,8 @@
 # that much data, which a client keeps changing.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-# The test of the fast path does not see /run/netssi/images, so it passes the gate.
-for n in n1 n3; do
-	# shellcheck disable=SC2016
-	on $n sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null)
-		printf "%s\n" "#!/bin/sh" "while [ -e /run/shut -a -d /run/netssi/images ]; do sleep $0; done" "exec ${real:-criu} \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' "${GATE_POLL:-0.05}"
-	cluster netd $n stop
-	cluster netd $n start
-done
+gate_criu n1 "$IN_MIGRATION"
+gate_criu n3 "$IN_MIGRATION"
 cluster_vip
 # Use a long lease so that a transient fault does not count as a node failure.
 on n1 netctl set lease_ms 20000

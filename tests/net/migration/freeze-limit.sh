@@ -9,14 +9,7 @@ cluster_up
 # with FIFOs that have no reader.
 for n in n1 n3; do
 	# shellcheck disable=SC2016
-	on $n sh -c 'cat >/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<-'END'
-		#!/bin/sh
-		while [ -e /run/shut ]; do sleep 0.05; done
-		[ ! -e /run/hangs ] || for d in $(cat /run/hangs); do mkfifo "$d"; done
-		exec /opt/criu-testing/criu "$@"
-	END
-	cluster netd $n stop
-	cluster netd $n start
+	gate_criu $n true '[ ! -e /run/hangs ] || for d in $(cat /run/hangs); do mkfifo "$d"; done'
 done
 cluster_vip
 on n1 netctl set lease_ms 60000 # a hang must not count as a node failure

@@ -8,11 +8,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/memory.sh"
 cluster_up 3
-on n1 sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null); printf "%s\n" "#!/bin/sh" \
-	"while [ -e /run/shut ]; do : >/run/at-gate; sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >criu; chmod +x criu
-	echo "criu = /etc/netssi/criu" >netd.conf'
-cluster netd n1 stop
-cluster netd n1 start
+gate_criu n1
 cluster_vip
 on n1 netctl set lease_ms 30000
 tmpdir

@@ -5,13 +5,9 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 tmpdir
-# CRIU on n2 and n3 waits while /run/shut exists.
 for node in n2 n3; do
-	# shellcheck disable=SC2016
-	on $node sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf; touch /run/shut'
-	cluster netd $node stop
-	cluster netd $node start
+	gate_criu $node
+	on $node touch /run/shut
 done
 cluster_vip
 on n1 netctl set lease_ms 60000

@@ -26,11 +26,8 @@ end_netd()
 	[ "${2-}" = KILL ] || assert_eq $rc 0 "exit status of netd on $1"
 }
 
-# CRIU on n1 and n3 waits while /run/shut exists.
 for n in n1 n3; do
-	# shellcheck disable=SC2016
-	on $n sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
+	gate_criu $n
 	cluster netd $n stop
 	begin_netd $n
 done

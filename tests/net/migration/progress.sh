@@ -7,7 +7,7 @@
 . "$TEST_TOP/tests/net/support/data.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
 cluster_up 2
-gate_criu
+data_stream_begin
 cluster_vip 2
 long_lease
 tmpdir

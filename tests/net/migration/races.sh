@@ -8,10 +8,7 @@ export NETD_BIN=$TEST_O/bin/netd-probe # This build lets kddm-bench write many l
 cluster_up
 cp "$TEST_O/bin/kddm-bench" "$NETDIR/share/"
 # Slow down restores on n3, and block them while /run/shut exists, so that other events can intervene.
-on n3 sh -c 'printf "%s\n" "#!/bin/sh" "sleep 0.5" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
-cluster netd n3 stop
-cluster netd n3 start
+gate_criu n3 true 'sleep 0.5'
 cluster_vip
 tmpdir
 copies() { local n sum=0; for n in n1 n2 n3; do sum=$((sum + $(on $n pgrep -c -x redis-server || :))); done; echo $sum; }

@@ -4,15 +4,7 @@
 # Verifies that netd retries a dry run, a migration and a drain whose obstacle is only momentary.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
-# While /run/shut exists, the CRIU of a dump on n1 waits before it starts.
-on n1 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null); sed "s|REAL|${real:-criu}|" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<'END'
-#!/bin/sh
-while [ -n "$SSI_EVENTS_SAVE" ] && [ -e /run/shut ]; do touch /run/gated; sleep 0.05; done
-exec REAL "$@"
-END
-cluster netd n1 stop
-cluster netd n1 start
+gate_criu n1 "$IN_DUMP"
 cluster_vip 2
 long_lease
 tmpdir
@@ -33,7 +25,7 @@ def retried():
 s = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
 if when == "late":
     print("started", flush=True)
-    until(lambda: os.path.exists("/run/gated"))
+    until(lambda: os.path.exists("/run/at-gate"))
 s.send(struct.pack("IHHII", 16, 1, 5, 1, 0))  # NLMSG_NOOP with NLM_F_ACK
 print("unread", flush=True)
 until(retried)

@@ -23,10 +23,8 @@ wait_get n1 apps 'length' 2
 
 while read -r app dies; do
 	step "$app: delay the switchover with a partition, and keep CRIU from finishing"
-	on n3 sh -c "printf '%s\n' '#!/bin/sh' 'while [ -e /run/shut ]; do sleep 0.05; done' 'exec /opt/criu-testing/criu \"\$@\"' >/etc/netssi/criu
-		chmod +x /etc/netssi/criu; echo 'criu = /etc/netssi/criu' >/etc/netssi/netd.conf; touch /run/shut"
-	cluster netd n3 stop
-	cluster netd n3 start
+	gate_criu n3
+	on n3 touch /run/shut
 	wait_get n3 status '.[0].state' up
 	wait_get n3 vips '.[0].nodes[] | select(.node == "n3") | .state' up
 	on n2 netctl migrate $app n3 >"$TMP/move" 2>&1 &

@@ -8,7 +8,7 @@
 . "$TEST_TOP/tests/net/support/data.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
 cluster_up 2
-gate_criu
+data_stream_begin
 cluster_vip 2
 long_lease
 tmpdir
@@ -108,9 +108,9 @@ old() { on n1 sh -c "cd $D.moved; stat -c '%n %s %Z' . *; sha256sum *"; }
 was=$(old)
 on n2 touch /run/shut
 on n1 netctl migrate returns n1 >/dev/null 2>&1 &
-wait_for "pre-copy" 30 on n2 test -e /run/waits
+wait_for "pre-copy" 30 on n2 test -e /run/at-gate
 on n1 netctl cancel returns
-on n2 rm /run/shut /run/waits
+on n2 rm /run/shut /run/at-gate
 assert_fails 1 wait $!
 assert_eq "$(old)" "$was" "the old copy"
 wait_copies "n1 old 1, n2 current 2"

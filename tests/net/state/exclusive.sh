@@ -7,13 +7,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 : "${SHARED:=/share/exclusive}"
 cluster_up 2
-# CRIU on n2 waits while /run/shut exists, which holds a migration at the point where nobody has the locks.
-# shellcheck disable=SC2016
-on n2 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null)
-	printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.2; done" "exec ${real:-criu} \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
-cluster netd n2 stop
-cluster netd n2 start
+GATE_POLL=0.2 gate_criu n2 # holds a migration at the point where nobody has the locks
 cluster_form 2
 on n1 netctl set lease_ms 60000
 on n1 netctl set pause_ms 600000

@@ -8,13 +8,7 @@
 # states.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-# CRIU on n1 waits while /run/shut exists.
-if full; then
-	on n1 sh -c 'printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec /opt/criu-testing/criu \"\$@\"" \
-		>/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf'
-	cluster netd n1 stop
-	cluster netd n1 start
-fi
+! full || gate_criu n1
 cluster_vip
 long_lease
 tmpdir

@@ -134,13 +134,8 @@ for line in f:
     f.write(db.recv(100).decode().strip() + "\n.\n")
     f.flush()
 END
-# shellcheck disable=SC2016
-on n1 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null)
-	printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "exec ${real:-criu} \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf
-	redis-server --protected-mode no --port 6399 --save "" >/dev/null 2>&1 &'
-cluster netd n1 stop
-cluster netd n1 start
+on n1 sh -c 'redis-server --protected-mode no --port 6399 --save "" >/dev/null 2>&1 &'
+gate_criu n1
 wait_get n1 vips '.[0].nodes[] | select(.node == "n1").state' up 20
 wait_for "the database" 10 database
 on n1 ssi-run --detach --name later python3 /share/later

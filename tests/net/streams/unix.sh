@@ -111,12 +111,8 @@ for n in n1 $VIA; do
 	check_progress busy
 done
 # Without the netssi plugin, CRIU fails in the middle of the restore because the socket's peer is missing.
-# shellcheck disable=SC2016
-on n3 sh -c 'real=$(sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null); mkdir -p /var/empty; touch /run/bare
-	printf "%s\n" "#!/bin/sh" "while [ -e /run/shut ]; do sleep 0.05; done" "[ ! -e /run/bare ] || export CRIU_LIBS_DIR=/var/empty" "exec ${real:-criu} \"\$@\"" >/etc/netssi/criu
-	chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >>/etc/netssi/netd.conf'
-cluster netd n3 stop
-cluster netd n3 start
+on n3 sh -c 'mkdir -p /var/empty; touch /run/bare'
+gate_criu n3 true '[ ! -e /run/bare ] || export CRIU_LIBS_DIR=/var/empty'
 wait_get n3 vips '.[0].nodes[] | select(.node == "n3").state' up 20
 assert_fails 1 on n1 netctl migrate busy n3
 check_progress busy

@@ -3,25 +3,16 @@
 # shellcheck disable=SC2016 # expanded on the nodes
 # Helpers for the tests of the stream of data directories, on top of data.sh. They migrate from n1 to n2.
 
-# While /run/shut exists on a node, its CRIU creates /run/waits instead of starting. On the source, that holds a
-# migration between pre-copy and the freeze. Call this before the cluster is formed.
-gate_criu()
+# A pre-dump passes the gate, so on the source the gate holds a migration between pre-copy and the freeze. Call this before
+# the cluster is formed.
+data_stream_begin()
 {
 	local node
 	for node in n1 n2; do
-		on $node sh -c 'cd /etc/netssi; [ ! -e criu ] || exit 0
-			real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
-			sed "s|REAL|${real:-criu}|" >criu; chmod 755 criu; echo "criu = /etc/netssi/criu" >>netd.conf' <<'X'
-#!/bin/sh
-for round in /run/netssi/images/*/[0-9]*/; do # a pre-dump may start
-	[ ! -d "$round" ] || [ -e "$round/inventory.img" ] || exec REAL "$@"
-done
-while [ "$2" = swrk ] && [ -e /run/shut ]; do : >/run/waits; sleep 0.05; done
-exec REAL "$@"
-X
 		on $node sh -c 'cat >/var/tmp/changes.py' <"$TEST_TOP/tests/net/support/data_changes.py"
-		cluster netd $node stop
-		cluster netd $node start
+		# shellcheck disable=SC2016
+		gate_criu $node '[ "$2" = swrk ] && (for round in /run/netssi/images/*/[0-9]*/; do
+			[ ! -d "$round" ] || [ -e "$round/inventory.img" ] || exit 1; done)'
 	done
 }
 
@@ -52,13 +43,13 @@ begin_changing()
 	app=app$((++apps)) D=$1/$app/data
 	provide "$1"
 	on n1 netctl set pause_ms 600000 >/dev/null # the changes are made while netd waits for CRIU
-	on n1 sh -c "mkdir -p $D; rm -f /run/change /run/waits; touch /run/shut"
+	on n1 sh -c "mkdir -p $D; rm -f /run/change /run/at-gate; touch /run/shut"
 	on n1 ssi-run --detach --name "$app" --data "$D" python3 /var/tmp/changes.py "$D" "$2"
 	wait_for "the program" 60 printed ready
 	sleep 1.1 # a walk trusts only the timestamps that are older than a second
 	on n1 netctl migrate "$app" n2 -j "${@:3}" >"$TMP/result" 2>&1 &
 	move=$!
-	wait_for "pre-copy" 120 on n1 test -e /run/waits
+	wait_for "pre-copy" 120 on n1 test -e /run/at-gate
 }
 
 change()

@@ -15,6 +15,9 @@
 #   migrate_alternating N APP NODE
 #                           migrate with the setting verify off if N is odd and on otherwise; print the JSON result
 #   on NODE CMD...          run CMD on NODE
+#   assert_empty CMD...     fail unless CMD succeeds and prints nothing; prints_nothing is the same as a condition
+#   CMD | lacks GREP-ARG... succeed if CMD succeeds and prints no matching line; print the lines that match
+#   despite REGEX CMD...    repeat CMD while it fails with the transient error REGEX; any other error fails the test
 #   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
 #   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
 #                           wait until that value equals VALUE
@@ -88,6 +91,41 @@ on()
 	cluster exec "$node" -- "$@"
 }
 
+# The checks for absent output. Unlike a comparison with "" or a negated pipeline, they fail if the command fails.
+prints_nothing()
+{
+	local _output
+	_output=$("$@") && [ -z "$_output" ]
+}
+
+assert_empty()
+{
+	local _output
+	_output=$("$@") || fail "'$*' exited with $?: $_output"
+	[ -z "$_output" ] || fail "'$*' printed: $_output"
+}
+
+# The caller's pipefail reports the failure of the command that feeds this.
+lacks()
+{
+	local status=0
+	grep "$@" || status=$?
+	[ $status = 1 ]
+}
+
+despite()
+{
+	local _error
+	# shellcheck disable=SC2317 # called through wait_for
+	_succeeds()
+	{
+		! _error=$("${@:2}" 2>&1) || return 0
+		[[ $_error =~ $1 ]] || fail "'${*:2}' failed: $_error"
+		return 1
+	}
+	wait_for "'${*:2}' no longer reports '$1'" 20 _succeeds "$@"
+}
+
 error_lines() { grep -cv '^netctl: .* \.\.\.$' "$1" || :; }
 now_ms() { local t=$EPOCHREALTIME; echo $((${t//[!0-9]/} / 1000)); }
 
@@ -98,7 +136,13 @@ get()
 	on "$node" netctl $2 -j | jq -r "$filter"
 }
 
-same_value() { [ "$(get "$1" "$2" "$3" 2>/dev/null)" = "$4" ]; }
+# netctl can print a result and still fail, as `status` does without a quorum, so its status matters only for "".
+same_value()
+{
+	local value
+	value=$(get "$1" "$2" "$3" 2>/dev/null) || [ -n "$4" ] || return 1
+	[ "$value" = "$4" ]
+}
 
 wait_get() { wait_for "netctl $2 on $1: $3 = $4" "${5:-10}" same_value "$1" "$2" "$3" "$4"; }
 

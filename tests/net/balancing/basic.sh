@@ -46,7 +46,7 @@ wait_for "n2 to have no new clients" 10 clients_say "n1 n3" who $VIP
 assert_eq "$(clients check)" "on: n1 n2 n3"
 on n1 netctl weight web@n2 100
 shares "n1:33 n2:33 n3:33"
-assert_eq "$(clients end)" "" "backends with broken connections"
+assert_empty clients end
 
 step "a node failure resets only the connections of that node"
 cluster kill n3

@@ -46,7 +46,7 @@ for node in n3 n1; do
 	netd_signal $node CONT
 	clients flows
 	assert_eq "$(clients check)" "on: n1 n2 n3"
-	assert_eq "$(clients end)" "" "backends with broken connections"
+	assert_empty clients end
 done
 
 step "connections accepted by backup backends survive a netd restart and weight changes"
@@ -58,7 +58,7 @@ wait_for "n2 to have no new clients" 20 clients_say "n1 n3" who $VIP
 on n1 netctl weight web@n2 100
 wait_for "n2 to have new clients" 20 clients_say "n1 n2 n3" who $VIP
 assert_eq "$(clients check)" "on: n1 n2 n3"
-assert_eq "$(clients end)" "" "backends with broken connections"
+assert_empty clients end
 clients release
 
 step "after a power failure of the leader, new clients are served within 300 ms"

@@ -33,7 +33,7 @@ for move in "web@n1 n3" "web@n2 n1" "web@n1 n2" "web@n2 n3" "web@n1 n1"; do
 	assert_eq "$(clients check)" "on: n1 n2" "after $move"
 done
 shares "n1:50 n3:50"
-assert_eq "$(clients end)" "" "client errors"
+assert_empty clients end
 assert_eq "$(get n2 "explain 10.77.0.250:$(clients port_of n2) $VIP:8000" '.[0] | "\(.node) \(.app)"')" "n3 web@n2"
 
 step "a port number is ambiguous for migrate, and a node can have only one backend per port"
@@ -61,7 +61,7 @@ on n1 netctl drain n3
 shares "n1:50 n2:50"
 assert_eq "$(clients check)" "on: n1 n2"
 on n1 netctl resume n3
-assert_eq "$(clients end)" "" "backends with broken connections"
+assert_empty clients end
 
 step "if all nodes have a backend, drain stops new clients and completes when the connections close"
 serve n3

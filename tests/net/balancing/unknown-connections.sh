@@ -39,7 +39,7 @@ on n1 netctl vip add 10.78.0.100/24 --mode front | has 'the director is'
 rings() { get "$ASK" "ports :8000" '[.[] | select(.vip == "10.78.0.100")] | length' | has -x 3; }
 wait_for "servers on the second address" 20 rings
 on "$ASK" ip link set side down
-withdrawn() { ! on "$ASK" ip route show table all | has 10.78.0.100; }
+withdrawn() { on "$ASK" ip route show table all | lacks 10.78.0.100; }
 wait_for "the address to be withdrawn" 20 withdrawn
 resets
 on "${servers[1]}" ssi-run --detach --share --name other nc -lk 10.78.0.100 8001

@@ -11,7 +11,7 @@ tmpdir
 
 D=/var/tmp/kept
 runs() { get n1 apps '[.[] | select(.app == "redis-server") | "\(.node) \(.state)"] | join(" ")'; }
-gone() { [ -z "$(runs)" ]; }
+gone() { prints_nothing runs; }
 # bad WORDS NODE CMD...: expect exit status 1 and one error line that matches WORDS and has a remedy.
 bad()
 {
@@ -27,7 +27,7 @@ nothing_left()
 	for n in n1 n2; do
 		no_images() { [ "$(on $n sh -c 'ls /run/netssi/images 2>/dev/null | wc -l')" = 0 ]; }
 		wait_for "no images on $n" 5 no_images
-		no_keeper() { [ -z "$(on $n ls /run/netssi/apps)" ]; }
+		no_keeper() { prints_nothing on $n ls /run/netssi/apps; }
 		wait_for "no supervisor on $n" 5 no_keeper
 	done
 	assert_eq "$(get n1 apps length)" 0 "applications"
@@ -82,7 +82,7 @@ for way in theirs way; do
 	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl restart /var/tmp/$way/kept
 done
 bad ': /var/tmp/led[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/led/new
-assert_eq "$(on n1 ls -A /var/tmp/ours)" "" "made there"
+assert_empty on n1 ls -A /var/tmp/ours
 on n1 netctl signal redis-server TERM
 wait_for "the application exits" 5 gone
 
@@ -115,7 +115,7 @@ assert_eq "$(lines)" "$was" "lines while it is frozen"
 on n1 rm /usr/shut
 wait_for "more lines" 10 more "$was"
 assert_eq "$(get n1 apps '.[0] | "\(.app) \(.state)"')" "slow running"
-assert_eq "$(on n1 ls -A /var/tmp/none)" "" "files left by the aborted checkpoint"
+assert_empty on n1 ls -A /var/tmp/none
 on n1 netctl signal slow KILL
 wait_get n1 apps length 0
 
@@ -234,4 +234,4 @@ bad 'Address already in use' n1 netctl restart $D/1
 assert_match "$(cat "$TMP/err")" 'netctl ports'
 assert_eq "$(get n1 apps '.[] | "\(.app) \(.node) \(.state)"')" "other n2 running"
 wait_get n1 "ports :6379" '.[0] | "\(.node) \(.app)"' "n2 other"
-assert_eq "$(cli get kept)" "" "value in the other server"
+assert_empty cli get kept

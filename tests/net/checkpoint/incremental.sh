@@ -114,14 +114,14 @@ wait_get n1 status '.[0].state' up
 wait_for "the application is ready" 10 runs
 order 'echo six >six'
 state >"$TMP/now"
-wait_for "a checkpoint" 10 save
+despite 'another checkpoint|being checkpointed' save
 assert_eq "$(versions)" "6 7 8 9"
 
 step "the file system fills up during a checkpoint"
 on n1 sh -c 'mkdir /var/tmp/little; mount -t tmpfs -o size=21m,mode=700 none /var/tmp/little'
 on n1 sh -c "head -c 3000000 /dev/urandom >$DATA/more"
 refused_with 'room|free' netctl checkpoint job /var/tmp/little --leave-running
-assert_eq "$(on n1 ls -A /var/tmp/little)" "" "left there"
+assert_empty on n1 ls -A /var/tmp/little
 order 'rm more'
 
 step "the supervisor is killed during a checkpoint: the application exits, and existing versions remain"

@@ -37,7 +37,7 @@ refuses checksum load /share/short
 refuses checksum load /share/changed
 refuses 'was not written by' load /etc/passwd
 refuses 'there is no message queue 99' save msg 99 /share/none
-assert_eq "$(on n2 sh -c 'ls /share | grep -c none' || :)" 0
+assert_empty on n2 find /share -name '*none*'
 
 step "a queue that exceeds the node's limits is not left half loaded"
 on n2 sysctl -qw kernel.msgmax=100

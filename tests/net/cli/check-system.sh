@@ -12,7 +12,7 @@ restricted='setpriv --bounding-set -perfmon,-sys_admin'
 step "the kernel's version decides nothing, and the probe pins nothing"
 on n1 setarch --uname-2.6 netctl check | tee "$TMP/out"
 assert has '^ok  *kernel  *2\.6' "$TMP/out"
-assert_eq "$(on n1 find /sys/fs/bpf -name 'dip*')" ''
+assert_empty on n1 find /sys/fs/bpf -name 'dip*'
 
 step "check names the loss, and netd logs the verifier's output"
 assert_match "$(says bpf "$restricted netctl check")" '^fail: dip does not load, so this node cannot serve a VIP'

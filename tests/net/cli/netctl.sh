@@ -86,7 +86,7 @@ written() { on n1 netctl logs talker | has "$1"; }
 wait_for "the first lines" 5 written two
 assert_eq "$(on n2 netctl signal talker USR1)" "sent SIGUSR1 to talker"
 wait_for "the signal handler's output" 5 written three
-assert_eq "$(on n3 netctl logs talker --lines 0)" ""
+assert_empty on n3 netctl logs talker --lines 0
 assert_eq "$(on n3 netctl logs talker --lines 1)" three
 on n1 netctl signal talker KILL
 gone() { same_value n1 apps length 0; }

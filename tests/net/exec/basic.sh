@@ -51,4 +51,4 @@ assert_match "$err" 'stopped at n3, which stays drained'
 rm "$SHARE/n3.broken"
 run 0 roll
 assert_eq "$(xargs <"$SHARE/order")" "n2 n3 n1"
-assert_eq "$(drained_nodes)" ""
+assert_empty drained_nodes

@@ -25,7 +25,7 @@ assert_match "$err" 'drained meanwhile'
 step "a resume cancels the administrator's drain for later operations too"
 on n1 netctl resume n2
 during true
-assert_eq "$(drained_nodes)" ''
+assert_empty drained_nodes
 
 step "a drain until the next boot stays one"
 during 'netctl drain n2 --until-boot'

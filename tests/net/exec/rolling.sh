@@ -22,7 +22,7 @@ wait_for "an answer" 20 answers
 count_begin -c 200 -i 100 -s 30000
 boots >"$TMP/boots"
 own_reboot n2
-all_rebooted() { ! boots | has -Ff "$TMP/boots"; }
+all_rebooted() { boots | lacks -Ff "$TMP/boots"; }
 wait_for "new boot IDs" 30 all_rebooted
 healthy
 count_end
@@ -87,7 +87,7 @@ idle() { ! on n3 pgrep -x ssi-rsh >/dev/null; }
 wait_for "the command ends" 10 idle
 run 0 on n2 "${command[@]}"
 assert_eq "$(order)" "n2 n3 n3 n1"
-assert_eq "$(drained_nodes)" ""
+assert_empty drained_nodes
 
 step "a completed operation starts again, and --from-start restarts an unfinished one"
 run 0 on n1 "${command[@]}"
@@ -128,7 +128,7 @@ assert_match "$err" 'n3: not started: the node is not up'
 run 1 on n1 netctl exec n2 --rolling --wait 1s -- sh -c "$NOTE"
 assert_match "$err" 'n3 is dead.*--ignore-warnings'
 assert test ! -e "$SHARE/order"
-assert_eq "$(drained_nodes)" ""
+assert_empty drained_nodes
 run 0 on n1 netctl exec n2 --rolling --ignore-warnings -- true
 
 step "a witness reboots without a drain"

@@ -14,7 +14,7 @@ cluster_vip
 on n1 netctl set lease_ms 20000
 tmpdir
 images_begin busybox
-no_image() { assert_eq "$(on n1 find /var/lib/netssi-files /var/lib/netssi/layers -type f)" "" "files after a failed import"; }
+no_image() { assert_empty on n1 find /var/lib/netssi-files /var/lib/netssi/layers -type f; }
 
 step "a full disk gives a clear error and leaves nothing"
 on n1 mkdir -p /var/lib/netssi/layers /var/lib/netssi-files
@@ -105,7 +105,7 @@ try()
 
 for node in n1 n2; do
 	try sending netd $node
-	assert_eq "$(on n2 find /var/lib/netssi-files -type f -size +0)" "" "files after an interrupted transfer"
+	assert_empty on n2 find /var/lib/netssi-files -type f -size +0
 done
 try prepared criu n1
 try image-complete criu n2

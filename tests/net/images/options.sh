@@ -115,4 +115,4 @@ on n1 netctl image del "$(get n1 images '.[0].digest')"
 for id in $(get n1 images '.[].id' | sort -u); do
 	on n1 netctl image del "$id"
 done
-assert_eq "$(on n1 find /var/lib/netssi-files -name netssi-image -o -path '*/images/*')" ""
+assert_empty on n1 find /var/lib/netssi-files -name netssi-image -o -path '*/images/*'

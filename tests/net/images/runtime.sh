@@ -135,7 +135,7 @@ assert_match "$(run tools --user server --data /srv/used:/state true 2>&1)" "can
 assert_eq "$(on n1 ls /srv/used)" file
 assert_fails 125 run tools --data /srv/small/full:/state true 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "cannot copy the image's /state .*No space left"
-assert_eq "$(on n1 ls -A /srv/small/full)" ""
+assert_empty on n1 ls -A /srv/small/full
 
 step "--health-from-image uses the HEALTHCHECK, which needs no shell"
 root_begin "$SHARE/root"

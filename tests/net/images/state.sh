@@ -29,7 +29,7 @@ for node in n2 n3 n1; do
 	migrate state $node
 	on n1 netctl signal state USR1
 	wait_for "the checks on $node" 10 logged state "checked on $node"
-	assert_eq "$(on n1 netctl logs state | grep FAILED || :)" ""
+	on n1 netctl logs state | lacks FAILED || fail "the application's state has changed"
 done
 stop state
 

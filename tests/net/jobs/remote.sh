@@ -18,7 +18,7 @@ assert_eq "$(on n1 sh -c 'umask 027; ulimit -n 345; ssi-run --node n2 sh -c "uma
 assert_eq "$(on n1 ssi-run --node n2 --user nobody id -un)" nobody
 assert_eq "$(on n1 ssi-run --node n2 printf %s $'a\xff\nb' '' -- | od -An -tx1 | xargs)" "61 ff 0a 62 2d 2d"
 assert_eq "$(on n1 sh -c 'ssi-run --node n3 --name words sh -c "echo \$#" - $(seq 100000)')" 100000
-assert_eq "$(on n1 ssi-run --node n2 env | grep -c NOTIFY_SOCKET)" 0
+on n1 ssi-run --node n2 env | lacks NOTIFY_SOCKET || fail "the job has a notification socket"
 assert_fails 137 on n1 ssi-run --node n2 --name killed sh -c 'kill -KILL $$'
 
 step "the name is free again at once"

@@ -46,5 +46,5 @@ rm -f "$TEST_O/net/err"
 step "the cgroup of a killed supervisor is removed"
 on n1 ssi-run --detach --name other sleep 1000
 on n1 pkill -KILL -x ssi-run
-no_scope() { [ -z "$(on n1 find /sys/fs/cgroup -name 'ssi-other*')" ]; }
+no_scope() { prints_nothing on n1 find /sys/fs/cgroup -name 'ssi-other*'; }
 wait_for "the cgroup is removed" 5 no_scope

@@ -18,7 +18,7 @@ undisturbed()
 {
 	assert_eq "$(life_of n2)" "$life" "n2's incarnation"
 	assert answers
-	assert_eq "$(cat "$NETDIR"/log/n[123]/netd.log | grep -c -e 'no lease' -e 'declared dead')" 0 "lost leases"
+	assert_fails 1 grep -e 'no lease' -e 'declared dead' "$NETDIR"/log/n[123]/netd.log
 }
 life=$(life_of n2)
 

@@ -42,7 +42,7 @@ damage()
 	[ "$(raft_id n3)" != "$before" ] || fail "n3 kept its raft id"
 	wait_for "three voters" 15 three_voters
 	wait_get n3 "ports :6379" '.[0].node' n1
-	assert_eq "$(on n3 ls /var/lib/netssi | grep -c damaged || :)" 0 "leftover copies of the damaged log"
+	on n3 ls /var/lib/netssi | lacks damaged || fail "copies of the damaged log are left"
 }
 three_voters() { [ "$(voters)" = 3 ]; }
 
@@ -113,7 +113,7 @@ if full; then
 	other_history() { local text; text=$(on n3 netctl status 2>&1) || :; [[ $text =~ 'has diverged from the cluster' ]]; }
 	wait_for "n3 reports a diverged log" 15 other_history
 	assert_fails 3 on n3 netctl status --check
-	! get n3 status '.[0].problems[].problem' | has 'no quorum' || fail "the status also reports a secondary problem"
+	get n3 status '.[0].problems[].problem' | lacks 'no quorum' || fail "the status also reports a secondary problem"
 	cluster netd n3 kill
 	cluster netd n3 start
 	wait_for "n3 says so after a restart" 15 other_history

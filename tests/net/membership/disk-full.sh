@@ -20,7 +20,7 @@ wait_for "n2 says that its disk is full" 10 says n2 'failed: the replicated log 
 assert_fails 3 on n2 netctl status --check
 assert_match "$(get n2 status '.[0].problems[0].remedy')" 'free space'
 assert_match "$(cluster log n2)" 'the replicated log cannot be written: .*not enough space'
-assert_eq "$(get n1 status '.[0].leader' | grep -c n2 || :)" 0 "n2 leads"
+get n1 status '.[0].leader' | lacks n2 || fail "n2 leads"
 
 step "... which does not affect the other nodes"
 redis n1

@@ -64,7 +64,7 @@ cluster heal n2
 wait_for "the writer continues" 20 writes n1 "$count"
 cluster heal n3
 all_up n1
-assert_eq "$(grep '^n1 ' "$journal" | awk '$2 != NR' | head -n 1)" '' "the first gap in the writer's counter"
+assert_empty awk '$1 == "n1" && $2 != ++n { print "gap:", $0; exit }' "$journal"
 assert_eq "$(get n1 'apps checked' '.[0].pid')" "$pid" "the PID of the application with a health check"
 full || exit 0
 

@@ -39,9 +39,9 @@ role_is n1 n2 "up standby true"
 step "after a recovery on such a node, the vote passes to the first node that can take it"
 on n1 netctl leave n3
 cluster kill n1
-wait_for "the recovery" 20 on n2 netctl recover --force
+despite 'still has a quorum' on n2 netctl recover --force
 voters_are n2 n2
-wait_for "the removal of n1" 20 on n2 netctl leave n1
+despite 'no quorum|n1 is up' on n2 netctl leave n1
 on n2 netctl token | on n4 netctl join 10.77.0.2 --token-file -
 voters_are n4 n4
 role_is n4 n2 "up standby true"

@@ -17,8 +17,8 @@ cluster cut n1
 cluster cut n2
 for n in n1 n2; do
 	wait_get $n status '.[0].quorum' false 20
-	# Retry, because recover fails until the node has given up on the old leader.
-	wait_for "$n is rebuilt" 30 on $n netctl recover --force
+	# recover fails until the node has given up on the old leader.
+	despite 'still has a quorum' on $n netctl recover --force
 done
 for n in n1 n2; do
 	wait_get $n status '.[0].quorum' true 30

@@ -58,4 +58,4 @@ kill -KILL "$watcher"
 wait_for "the namespaces to end" 10 bash -c "! [ -d /proc/$(cat "$NETDIR/holder") ]"
 cluster up --nodes 1
 cluster down
-assert_eq "$(find /sys/fs/cgroup -maxdepth 1 -name "$group")" "" "cgroups left"
+assert_empty find /sys/fs/cgroup -maxdepth 1 -name "$group"

@@ -23,7 +23,7 @@ step "the witness has no VIPs, applications or ports"
 on n1 netctl vip add $VIP/24
 wait_get n2 vips '.[0].state' up
 wait_get n1 vips '[.[0].nodes[].node] | sort | join(" ")' "n1 n2"
-assert_eq "$(on n3 ip -o route show table local | grep -c $VIP || :)" 0 "routes on the witness"
+on n3 ip -o route show table local | lacks $VIP || fail "the witness has a route for the VIP"
 assert_eq "$(on n3 sh -c 'ls /sys/fs/bpf/netssi 2>/dev/null | wc -l')" 0 "tables on the witness"
 assert_fails 125 on n3 ssi-run --detach --name x sleep 100 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'witness'

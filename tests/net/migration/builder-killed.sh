@@ -33,7 +33,7 @@ settled()
 	local node
 	for node in n1 n2; do
 		same_value $node moves length 0 && same_value $node apps '.[0].state' running || return 1
-		[ -z "$(on $node sh -c 'ls /run/netssi/images; pgrep -f "[c]riu.* swrk"')" ] || return 1
+		prints_nothing on $node sh -c 'ls /run/netssi/images; pgrep -f "[c]riu.* swrk"; :' || return 1
 	done
 	[ "$(on "$expected" pgrep -c -x redis-server)" = 1 ] && ! on "$other" pgrep -x redis-server >/dev/null
 }

@@ -132,8 +132,8 @@ clean()
 	at=$(at)
 	[ "$(on "$at" pgrep -c -x redis-server || :)" = 1 ] || return 1
 	for n in n1 n2 n3; do
-		[ -z "$(on $n sh -c 'ls /run/netssi/images 2>/dev/null; nft list tables | grep CRIU; pgrep -f "[c]riu.*( swrk|--rpc)"')" ] || return 1
-		[ "$n" = "$at" ] || [ -z "$(on $n ls /run/netssi/apps)" ] || return 1
+		prints_nothing on $n sh -c 'ls /run/netssi/images 2>/dev/null; nft list tables | grep CRIU; pgrep -f "[c]riu.*( swrk|--rpc)"; :' || return 1
+		[ "$n" = "$at" ] || prints_nothing on $n ls /run/netssi/apps || return 1
 		same_value $n "ports :6379" '.[0] | "\(.node) \(.state)"' "$at owned" || return 1
 	done
 }

@@ -20,7 +20,7 @@ memory_begin memory "$(by_size 8 48 200)" --user $user --
 ask 'do' write
 migrate
 streamed
-assert_eq "$(of_all maps | grep -c '^3000[0-9a-f]\{8\}-' || :)" 0 "mappings left over from the restore"
+of_all maps | lacks '^3000[0-9a-f]\{8\}-' || fail "mappings of the restore are left"
 assert_eq "$(of_all status | awk '/^VmLck/ { n += $2 } END { print n }')" 4096 "locked memory in kB"
 wait_for "the tracker has exited" 10 no_tracker n1
 

@@ -173,7 +173,7 @@ assert_eq "$(get n2 apps '.[0].node')" n3 "the application's node"
 one_place
 count_end
 
-nobody() { [ -z "$(on "$1" ls /run/netssi/apps)" ]; }
+nobody() { prints_nothing on "$1" ls /run/netssi/apps; }
 
 step "the source is partitioned after the images are complete, and later moves its stale data directory aside"
 on n1 sh -c 'mkdir /var/tmp/keeps; echo past >/var/tmp/keeps/file'

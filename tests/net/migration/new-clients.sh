@@ -68,4 +68,4 @@ for ((i = 1; i <= MOVES; i++)); do
 done
 on client touch /run/over
 wait $calls
-assert_eq "$(cat "$TMP/calls")" ""
+assert_empty cat "$TMP/calls"

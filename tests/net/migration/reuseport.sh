@@ -104,7 +104,7 @@ step "clients reach the same sockets after a netd restart and another migration"
 on n1 netctl set lease_ms 20000 # Restarting netd on a busy machine may take longer than the default lease.
 cluster netd n3 kill
 cluster netd n3 start
-wait_for "n1 to reach the new netd" 20 on n1 netctl migrate --dry-run four n1
+despite 'cannot be reached' on n1 netctl migrate --dry-run four n1
 on n1 netctl migrate four n1
 assert_eq "$(ask 7200)" "$connected" "sockets that clients reach afterwards"
 

@@ -65,8 +65,8 @@ reconnect()
 # Tell the supervisor of application $2 on node $1 that the home supervisor is gone, as netd would.
 # Otherwise it waits for 30 s, unless it knows that the exit status has arrived and has exited already.
 nobody_there() { call "$1" "$2" stdio >/dev/null 2>&1 || :; }
-nothing_on() { [ -z "$(left "$1")" ]; }
-left() { on "$1" sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null' || :; }
+nothing_on() { prints_nothing left "$1"; }
+left() { on "$1" sh -c 'ls -A /run/netssi/apps /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null; :'; }
 
 for n in n1 n2 n3; do
 	on $n supervisor-call netd $n >"$TMP/netd.$n" 2>&1 &
@@ -101,7 +101,7 @@ assert_eq "$(on n1 pgrep -c redis || :)" 0 "copies on n1"
 call n2 rd resume
 count 2
 reconnect rd n1 n2
-assert_eq "$(left n2 | grep -v 'rd$\|ssi-rd.scope' || :)" '' "left on n2"
+left n2 | lacks -v -e '^$' -e 'rd$' -e ssi-rd.scope || fail "something is left on n2"
 
 step "CRIU is started in advance and exits when it is not needed"
 call n2 rd ready dir=/run/netssi/images/rd criu=$CRIU
@@ -152,7 +152,7 @@ step "the application resumes after a checkpoint dump if the requester has disco
 call n2 rd dump dir=/run/netssi/images/rd criu=$CRIU save=true
 running() { [ "$(state n2 rd)" = running ]; }
 wait_for "the application runs" 5 running
-assert_eq "$(on n2 ls -A /run/netssi/images)" '' "images"
+assert_empty on n2 ls -A /run/netssi/images
 
 step "a failed dump leaves the application running"
 assert_fails 1 call n2 rd dump dir=/run/netssi/images/rd criu=/bin/false

@@ -26,7 +26,7 @@ stop()
 {
 	on n1 pkill -o -f 'ssi-netboot serve'
 	wait $SERVER
-	assert_eq "$(on n1 sh -c 'pgrep -x "dnsmasq|busybox"; find /run -name "ssi-netboot.*"')" "" leftovers
+	assert_empty on n1 sh -c 'pgrep -x "dnsmasq|busybox"; find /run -name "ssi-netboot.*"'
 }
 
 step "bad input is refused"

@@ -73,7 +73,7 @@ wait_for "the drain" 10 drain_is_seen
 rounds 2
 wish c n2
 rounds 5
-assert_eq "$(attempts c)" '' "attempts during the drain"
+assert_empty attempts c
 before_criu n3 :
 rm "$SHARE/dumping"
 wait $checkpoint

@@ -39,7 +39,7 @@ all()
 	read -r -t 30 line <&"${CLIENTS[0]}" || line='no answer'
 	assert_eq "$line" "all $1"
 }
-nobody_listens() { [ -z "$(on n1 ss -Htln 'sport >= :7101 and sport <= :7106')" ]; }
+nobody_listens() { prints_nothing on n1 ss -Htln 'sport >= :7101 and sport <= :7106'; }
 
 step "connections continue after the listeners are closed"
 all first

@@ -8,6 +8,7 @@ need jq
 THEIRS=8080,40000-40010
 cluster_up
 tmpdir
+has_no_rule() { on "$1" ip "$2" rule | lacks 'proto 77'; }
 
 reserved() { on "$1" sysctl -n net.ipv4.ip_local_reserved_ports; }
 leased() { get "$1" ports ".[] | select(.state == \"leased\" and .node == \"$2\").ranges"; }
@@ -114,7 +115,7 @@ cluster_vip
 for n in n1 n2 n3; do
 	wait_for "$n has source ports" 10 has_leased $n
 done
-wait_for "n1 uses its leased ports" 10 sh -c "! [ \"\$($CLUSTER exec n1 -- sysctl -n net.ipv4.ip_local_reserved_ports)\" = $THEIRS ]"
+wait_for "n1 uses its leased ports" 10 on n1 sh -c "[ \"\$(sysctl -n net.ipv4.ip_local_reserved_ports)\" != $THEIRS ]"
 wait_for "n2 uses its leased ports" 10 sh -c "[ -n \"\$($CLUSTER exec n2 -- sysctl -n net.ipv4.ip_local_reserved_ports)\" ]"
 wait_for "n3 uses its leased ports" 10 sh -c "[ -n \"\$($CLUSTER exec n3 -- sysctl -n net.ipv4.ip_local_reserved_ports)\" ]"
 assert_eq "$(on n1 sysctl -n net.ipv4.ip_local_port_range | tr '\t' ' ')" "32768 60999" "the range"
@@ -176,10 +177,10 @@ calls_from_vip n2 inside6 $VIP6 6000 6001
 calls_from_vip n3 inside6 $VIP6 6000 6001
 on n1 ssi-run --name plain6 --source node python3 /share/call.py fd77::250 5000 5001 >"$TMP/calls"
 assert_eq "$(cut -d' ' -f2 "$TMP/calls" | sort -u)" fd77::1
-on n1 ip -6 route get fe80::1 oif eth0 mark 0x68 | has "src $VIP6 " && fail "the VIP is the source address for link-local destinations" || :
+on n1 ip -6 route get fe80::1 oif eth0 mark 0x68 | lacks "src $VIP6 " || fail "the VIP is the source address for link-local destinations"
 on n1 netctl vip del $VIP6
 for n in n1 n2 n3; do
-	wait_for "$n has no IPv6 rule for the VIP" 5 sh -c "! $CLUSTER exec $n -- ip -6 rule | grep -q 'proto 77'"
+	wait_for "$n has no IPv6 rule for the VIP" 5 has_no_rule $n -6
 	wait_for "$n has no IPv6 route for the VIP" 5 on $n sh -c '! ip -6 route show table 7948 2>/dev/null | grep -q .'
 done
 
@@ -188,7 +189,7 @@ on n1 ssi-run --name plain --source node python3 /share/call.py 10.77.0.250 5000
 assert_eq "$(cut -d' ' -f2 "$TMP/calls" | sort -u)" 10.77.0.1
 on n1 python3 /share/call.py 10.77.0.250 5000 5001 >"$TMP/calls"
 assert_eq "$(cut -d' ' -f2 "$TMP/calls" | sort -u)" 10.77.0.1
-assert_eq "$(on n1 ss -Htn src $VIP dport = :7946 | wc -l)" 0 "netd's own connections from the VIP"
+assert_empty on n1 ss -Htn src $VIP dport = :7946
 rc=0
 on n1 ssi-run --source nowhere true 2>"$TMP/err" || rc=$?
 assert_eq $rc 125
@@ -199,7 +200,7 @@ on n1 nc -lk 0.0.0.0 "$own" >/dev/null &
 on n1 socat "UDP-RECVFROM:$((own + 1)),fork" EXEC:cat &
 wait_for "both servers listen" 5 on n1 sh -c "ss -tuln | grep -c ':$own \|:$((own + 1)) ' | grep -q 2"
 assert_fails 1 on client nc -z -w 2 $VIP "$own"
-assert_eq "$(on client sh -c "echo x | nc -u -w 1 $VIP $((own + 1))")" "" "the answer of a host's socket"
+assert_empty on client sh -c "echo x | nc -u -w 1 $VIP $((own + 1)) || [ \$? = 1 ]"
 
 step "a server can listen on a port in its own node's block"
 on n2 ssi-run --detach --name own nc -lk 0.0.0.0 "$foreign"
@@ -279,8 +280,8 @@ on n1 netctl signal fill KILL
 cluster netd n1 kill
 on n1 netd --cleanup | has "source ports"
 assert_eq "$(reserved n1)" $THEIRS "after --cleanup"
-on n1 ip rule | has 'proto 77' && fail "a rule is left" || :
+on n1 ip rule | lacks 'proto 77' || fail "a rule is left"
 on n2 netctl vip del $VIP
 wait_for "n2 has the operator's list again" 5 sh -c "[ \"\$($CLUSTER exec n2 -- sysctl -n net.ipv4.ip_local_reserved_ports)\" = $long ]"
-wait_for "no rule is left" 5 sh -c "! $CLUSTER exec n2 -- ip rule | grep -q 'proto 77'"
+wait_for "no rule is left" 5 has_no_rule n2 -4
 wait_get n2 sets '.[] | select(.set == "blocks").objects' 0

@@ -35,5 +35,5 @@ on n1 pkill -KILL -f many.py
 wait_get n3 ports '[.[] | select(.app == "many")] | length' 0 10
 assert refused 20000
 for n in n1 n2 n3; do
-	grep -q 'declared dead' "$NETDIR/log/$n/netd.log" && fail "$n was busy for longer than its lease" || :
+	cluster log "$n" | lacks 'declared dead' || fail "$n was busy for longer than its lease"
 done

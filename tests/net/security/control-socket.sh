@@ -53,7 +53,7 @@ echo "questions:" $questions
 [ "$(wc -w <<<"$changes")" -ge 14 ] || fail "commands are missing: $changes"
 [[ " $(echo $questions) " != *" key-rotate "* ]]
 # shellcheck disable=SC2086
-assert_eq "$(member python3 /share/ask.py $changes)" "" "changes that the group could make"
+assert_empty member python3 /share/ask.py $changes
 [ "$(on n1 python3 /share/ask.py vip-add port-add signal | wc -l)" = 3 ] || fail "root's changes are refused, too"
 
 step "root is served while a group member opens 10,000 connections"

@@ -35,7 +35,7 @@ assert_eq "$(conf_objects)" $((before + 1)) "replicated settings, with the key's
 for n in n1 n2 n3; do
 	for secret in "$first" "$(key_of n1)"; do
 		! grep -r -q "$secret" "$NETDIR/log" || fail "a key is in a log"
-		! on $n grep -r -q "$secret" /var/lib/netssi/raft || fail "a key is in the replicated log of $n"
+		on $n sh -c 'cat /var/lib/netssi/raft/*' | lacks -aqF "$secret" || fail "a key is in the replicated log of $n"
 	done
 done
 
@@ -135,7 +135,7 @@ assert_match "$(cat "$TMP/inside")" 'answer \{\}'
 # The next rotation happens during this overlap, and the attacker steals this key, too.
 on n2 netctl key rotate
 thief knocking
-assert_eq "$(cat "$TMP/inside" "$TMP/knocking" | grep -c ended || :)" 0 "connections closed too early"
+assert_fails 1 grep ended "$TMP/inside" "$TMP/knocking"
 on n1 netctl key rotate --overlap 0 | tee "$TMP/rotated"
 go knocking
 assert_match "$(cat "$TMP/rotated")" 'is no longer valid'

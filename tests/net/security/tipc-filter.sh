@@ -6,7 +6,7 @@
 #   va (sender) ---- vb (receiver)
 #
 # TIPC itself is not needed: a packet socket for its EtherType takes the place of the bearer.
-. "${TEST_TOP:?}/tests/lib.sh"
+. "${TEST_TOP:?}/tests/net/lib.sh"
 need nft python3
 if [ -z "${FILTER_NETNS-}" ]; then
 	FILTER_NETNS=1 exec unshare --net -- "$0"
@@ -90,23 +90,23 @@ release()
 step "the filter drops all unencrypted frames"
 hold owned vb
 # shellcheck disable=SC2086
-assert_eq "$(send $all)" "" "plain frames heard"
+assert_empty send $all
 
 step "other processes cannot remove the filter with nft flush ruleset or delete table"
 nft flush ruleset
 nft delete table netdev netssi 2>/dev/null || :
 # shellcheck disable=SC2086
-assert_eq "$(send $all)" "" "plain frames heard"
+assert_empty send $all
 assert nft list table netdev netssi >"$TMP/list"
 
 step "the filter outlives its owner, and the next owner takes it over"
 release
 # shellcheck disable=SC2086
-assert_eq "$(send $all)" "" "plain frames heard without a netd"
+assert_empty send $all
 hold again vb
 nft flush ruleset
 # shellcheck disable=SC2086
-assert_eq "$(send $all)" "" "plain frames heard"
+assert_empty send $all
 release
 nft delete table netdev netssi
 # shellcheck disable=SC2086
@@ -124,7 +124,7 @@ for change in 'flush ruleset' 'delete table netdev netssi' 'flush chain netdev n
 	ms=$(((${EPOCHREALTIME//[!0-9]/} - sent) / 1000))
 	[ $ms -ge $best ] || best=$ms
 	# shellcheck disable=SC2086
-	assert_eq "$(send $all)" "" "plain frames heard after: $change"
+	assert_empty send $all
 done
 echo "put back within $best ms, the best of four"
 [ $best -lt 100 ] || fail "the filter was never reinstalled within 100 ms"

@@ -50,7 +50,7 @@ read -r first second < <(get n1 services '.[0].nodes | join(" ")')
 events
 on n1 netctl drain "$first"
 on n1 netctl resume "$first"
-assert_eq "$(events)" ''
+assert_empty events
 on n1 netctl set lease_ms 2000
 cluster kill "$second"
 wait_get "$first" services ".[0] | .state == \"running\" and (.nodes | index(\"$first\") != null)" true 20

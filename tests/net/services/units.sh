@@ -95,7 +95,7 @@ wait_for "the unit and the service have the same arguments" 5 has_started n1 2
 wait_for "the program runs" 5 on n1 test -s /run/demo/seen
 assert_eq "$(on n1 cat /run/demo/seen)" "$expected"
 assert unit_is n1 inactive
-on n1 netctl export | { ! has secret; }
+on n1 netctl export | lacks secret
 wait_for "n2 blocks the unit" 10 blocked n2
 on n2 flock /run/netssi/units.lock systemctl restart demo
 assert unit_is n2 inactive

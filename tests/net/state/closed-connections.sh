@@ -119,7 +119,7 @@ host=$!
 on n2 netctl migrate files n2
 on n1 touch /run/called
 wait $host
-assert_eq "$(cat "$TMP/host")" "" "errors seen by the host program"
+assert_empty cat "$TMP/host"
 assert_eq "$(on n1 pgrep -c python3 || :)" 0 "copies on n1"
 wait_get n3 flows '[.[] | "\(.vip) \(.port) \(.node) \(.app)"] | unique | join(", ")' "$VIP 8080 n1 files, $VIP6 8080 n1 files"
 wait_get n3 flows '[.[] | .client] | sort | unique | join(" ")' "10.77.0.250 fd77::250"
@@ -162,7 +162,7 @@ frames() { tcpdump -e -n -r "$TMP/pcap" "$@" 2>/dev/null; }
 resets() { frames 'tcp[tcpflags] & tcp-rst != 0 or (ip6 and ip6[53] & 4 != 0)'; }
 fin() { frames -c 1 -xx "src host 10.77.0.250 and src port $port and tcp[tcpflags] & tcp-fin != 0" | grep "^[[:blank:]]*0x"; }
 wait_for "the client's FIN" 5 fin >/dev/null
-[ "$(resets | wc -l)" = 0 ] || fail "resets: $(resets)"
+assert_empty resets
 answers_are() { [ "$(frames "src host $VIP and dst port $port and tcp[tcpflags] = tcp-ack" | tee "$TMP/answers" | wc -l)" -gt "$1" ]; }
 answers_are 100000 || before=$(wc -l <"$TMP/answers")
 fin | sed 's/^[[:blank:]]*0x[0-9a-f]*://' | tr -d '\n' >"$TMP/fin"

@@ -47,5 +47,5 @@ wait_for "the last build" 120 finished
 on n1 netctl logs build | sort | uniq -c
 assert_eq "$(on n1 netctl logs build | sort -u | xargs)" "built finished"
 for node in n1 n2 n3; do
-	assert_eq "$(on $node find /tmp -name 'cc*' -o -name 'GM*')" "" "temporary files left on $node"
+	assert_empty on $node find /tmp -name 'cc*' -o -name 'GM*'
 done

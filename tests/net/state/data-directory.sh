@@ -318,7 +318,7 @@ on n2 sh -c 'mkdir -m 700 /var/log/logs; echo conf >/srv/conf' # a different mod
 on n2 sh -c 'cp /etc/netssi/criu /run/criu
 	sed -i "2i chrt -f 99 sh -c \"until [ -e /var/log/logs/log ]; do sleep 0.001; done; kill -KILL \$\$\" &" /etc/netssi/criu'
 assert_fails 1 on n1 netctl migrate logs n2
-assert_eq "$(on n2 ls /var/log/logs)" "" "files left by an aborted migration"
+assert_empty on n2 ls /var/log/logs
 on n2 cp /run/criu /etc/netssi/criu
 on n1 netctl migrate logs n2
 wait_for "lines on n2" 5 logged n2 20
@@ -381,7 +381,7 @@ for name in ("in/file", "file", "in", ""):
 time.sleep(1000)'
 wait_for "its files" 5 on n1 test -e /tmp/theirs/in/file
 assert_fails 1 on n1 netctl migrate planter n2
-assert_eq "$(on n2 ls /tmp/theirs)" ""
+assert_empty on n2 ls /tmp/theirs
 on n1 netctl signal planter KILL
 
 step "... and an append-only database file is not treated as a log"
@@ -400,7 +400,7 @@ sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*on a volume.*close the database'
 on n1 touch /srv/lite/close
-wait_for "the database is closed" 5 on n1 netctl migrate lite n2
+despite 'SQLite would not recognise' on n1 netctl migrate lite n2
 on n1 netctl signal lite KILL
 
 step "POSIX shared memory is migrated and is private to the application"

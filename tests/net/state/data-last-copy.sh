@@ -44,7 +44,7 @@ on n1 netctl migrate db n2
 stop db
 wait_for "the link" 10 on n1 test -L $D
 on n1 sh -c "rm $D; mkdir $D $D.before; echo package >$D/file; echo own >$D.before/file"
-wait_for "the revert" 10 on n1 netctl data revert db
+revert db
 assert_eq "$(content n1 db)" "n1 first"
 assert_eq "$(on n1 cat $D.before/file $D.before-2/file | xargs)" "own package"
 
@@ -53,7 +53,7 @@ start n1 db
 on n1 netctl migrate db n3
 on n3 sh -c "echo given-up >$D/file"
 stop db
-wait_for "the revert" 10 on n1 netctl data revert db n1
+revert db n1
 wait_for "the old copy" 10 on n3 test -L $D
 start n1 db
 on n1 netctl migrate db n3
@@ -67,7 +67,7 @@ mkdir -m 700 "$NETDIR/share/saved"
 on n1 netctl checkpoint db /share/saved
 on n1 sh -c "echo real >$D/file"
 for _ in 1 2; do
-	wait_for "the restore" 10 on n1 netctl restore /share/saved
+	on n1 netctl restore /share/saved
 	stop db
 done
 # kept TEXT: `netctl data` must list a replaced directory on n1 with this content.
@@ -87,7 +87,7 @@ wait_get n1 moves length 0
 on n1 netctl set lease_ms 2000
 cluster kill n2
 ended db n3
-wait_for "the restore" 10 on n1 netctl restore /share/saved
+on n1 netctl restore /share/saved
 stop db
 assert_eq "$(content n1 db)" "n1 first"
 wait_for "the old copy" 10 kept newest

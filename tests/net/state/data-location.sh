@@ -87,7 +87,7 @@ step "a restore on another node supersedes the copy that the checkpoint was take
 start n1 db
 mkdir -m 700 "$NETDIR/share/saved"
 on n1 netctl checkpoint db /share/saved
-wait_for "the restore" 10 on n2 netctl restore /share/saved
+on n2 netctl restore /share/saved
 on n2 sh -c "echo restored >$D/file"
 stop db
 assert_eq "$(content n1 db)" "n2 restored"
@@ -99,7 +99,7 @@ says 125 'No such file' n2 ssi-run --name db --data $D true
 says 125 'does not exist on the target node.*netctl data revert' n1 ssi-run --name db --data $D true
 says 1 'current copy is unreachable, missing' n1 netctl data prune db
 wait_get n1 apps length 0
-wait_for "the restore" 10 on n2 netctl restore /share/saved
+on n2 netctl restore /share/saved
 stop db
 
 step "a start waits for a node that is down, and continues after a revert"

@@ -70,10 +70,10 @@ on n2 netctl checkpoint db /share/saved --leave-running
 on n1 netctl migrate db n3
 has_state n3
 says 1 'n9: no such node' n1 netctl data prune db n9
-wait_for "the prune" 10 on n1 netctl data prune db n2
+despite 'foreign or migrating' on n1 netctl data prune db n2
 wait_get n1 data 'map(select(.node == "n2").state) | unique | join(" ")' replaced
 stop db
-wait_for "the restore" 20 on n1 netctl restore /share/saved
+on n1 netctl restore /share/saved
 assert_eq "$(on n1 cat $D/file)" first
 assert_fails 1 on n1 grep -r own $D --include=file
 stop db

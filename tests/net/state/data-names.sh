@@ -58,7 +58,7 @@ on n1 ssi-run --detach --name db --data $D --data /srv/log sleep 1000
 on n1 netctl migrate db n2
 stop db
 assert_eq "$(content n2 reader)" "n2 old"
-wait_for "the revert" 10 on n1 netctl data revert db
+revert db
 assert_eq "$(get n1 data 'map(select(.app != "db" and .app != "reader" or .state != "current" | not).node) | join(" ")')" "n1 n1"
 
 step "a link of release 0.2 is not followed to a directory that arrived later"

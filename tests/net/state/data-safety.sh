@@ -33,7 +33,7 @@ for use in 'exec 3>>/srv/db/sub/file' 'exec 3</srv/db/sub/file; flock 3' 'cd /sr
 	on n2 kill "$pid"
 done
 on n2 sh -c 'exec 3</srv/db/sub/file; sleep 1000 >/dev/null 2>&1 &'
-wait_for "a reader does not block the migration" 10 on n1 netctl migrate db n2 --dry-run
+despite "process $pid " on n1 netctl migrate db n2 --dry-run
 stop db
 
 step "the target must have the bytes and the inodes for all directories together"
@@ -85,7 +85,7 @@ step "... also by a checkpoint, which cannot be restored from inside the directo
 on n2 netctl checkpoint rich /srv/saved
 on n2 cp -a /srv/saved /srv/rich/saved
 says 1 'checkpoint is in a data directory' n2 netctl restore /srv/rich/saved
-wait_for "the restore" 20 on n2 netctl restore /srv/saved
+on n2 netctl restore /srv/saved
 assert_eq "$(attributes n2)" "$was"
 stop rich
 

@@ -19,7 +19,7 @@ verify()
 	on n1 netctl signal events USR1 >/dev/null
 	round=$((round + 1))
 	wait_for "the verification" 120 ready
-	assert_eq "$(on n1 netctl logs events | grep -v '^ready' || :)" "" "faults"
+	on n1 netctl logs events | lacks -v '^ready' || fail "the program reports faults"
 }
 move()
 {

@@ -26,7 +26,7 @@ NO_LOG='output is discarded, because its log file cannot be opened: Is a directo
 on n2 mkdir -p /run/netssi/log/idle.log
 start idle pass
 assert_match "$(on n1 netctl migrate idle n2)" "note: .*$NO_LOG; repair"
-assert_eq "$(on n1 netctl migrate idle n1 --json | lost)" "" "the losses of the next migration"
+on n1 netctl migrate idle n1 --json | lost | lacks . || fail "the next migration reports losses"
 assert_match "$(on n1 netctl migrate idle n2 --json | lost)" "$NO_LOG"
 
 step "a restore reports the same loss"

@@ -54,7 +54,7 @@ assert_match "$(cat "$TMP/err")" 'no application nobody'
 on n1 netctl migrate redis-server n2 --dry-run | tee "$TMP/dry-run"
 ! grep -q note "$TMP/dry-run" || fail "a note between nodes of one release"
 go n2
-assert_eq "$(outdated)" "" "on a node that has the same files it is up to date"
+assert_empty outdated
 assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files sent unnecessarily"
 
 full || exit 0

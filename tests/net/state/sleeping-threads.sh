@@ -34,4 +34,4 @@ wait_for "the threads" 20 logged ready
 on n1 netctl migrate sleepers n2
 touch "$NETDIR/share/migrated"
 wait_for "the main thread" 20 logged "done"
-assert_eq "$(on n1 netctl logs sleepers | grep woke | sort | uniq -c)" "" "threads that woke"
+on n1 netctl logs sleepers | lacks woke || fail "threads have woken"

@@ -70,7 +70,7 @@ criu_is n1 /etc/netssi/criu
 on n1 ssi-run --detach --name gone sh -c 'exec 3</var/log/alice/r/f; cd /var/log/alice; until [ -e go ]; do :; done
 	rm -r r; ln -s /srv/root r; sleep 1000'
 refused_by gone "deleted file has other hard links"
-assert_eq "$(on n1 ls /srv/root)" "" "what CRIU put there"
+assert_empty on n1 ls /srv/root
 on n1 netctl signal gone KILL
 criu_is n1 /opt/criu-testing/criu
 

@@ -44,7 +44,7 @@ end()
 	wait_for "the end of $case" 20 gone
 }
 
-nothing_lost() { assert_eq "$(jq -r '.[0].notes[] | select(.lost) | .reason' "$TMP/out")" "" "$case, losses $at"; }
+nothing_lost() { assert_empty jq -r '.[0].notes[] | select(.lost) | .reason' "$TMP/out"; }
 
 move()
 {

@@ -141,7 +141,7 @@ on n1 netctl signal app KILL
 wait "$CONTROL_PID" || :
 probe strict 7301 --home n1
 migrate strict n2
-assert_eq "$(noted 'new connections')" ""
+assert_empty noted 'new connections'
 assert_eq "$(ask new "${BOTH[@]}")" "n1 n1"
 assert_eq "$(shown strict)" "follow n1 auto"
 on n1 netctl signal strict KILL

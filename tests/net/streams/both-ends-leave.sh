@@ -23,7 +23,8 @@ assert_eq "$(jq '.[0].hanging | any(.kind == "unix")' "$TMP/drain")" true
 step "leave is refused while the connection exists"
 assert_fails 1 on n2 netctl leave 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'n2 relays connections'
-assert_fails 1 on n1 netctl leave n2
+assert_fails 1 on n1 netctl leave n2 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'n2 is up; run `netctl leave` on that node'
 on n1 netctl signal client KILL
 wait_get n1 streams length 0
 on n2 netctl leave

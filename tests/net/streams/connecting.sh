@@ -71,7 +71,7 @@ move()
 	for kind in blocking polling unix; do
 		wait_for "the $kind client connects" 10 made_over $kind "$(made $kind)"
 	done
-	[ -z "$(on n1 netctl logs client)" ] || fail "$(errors)"
+	prints_nothing on n1 netctl logs client || fail "$(errors)"
 }
 
 on n1 mkdir /run/server

@@ -53,7 +53,7 @@ on n1 netctl migrate asks n2 --dry-run -j >"$TMP/dry"
 assert_eq "$(jq -r '.[0].refusals | length' "$TMP/dry")" 0
 assert_eq "$(jq -r '.[0].notes[].reason' "$TMP/dry" | grep -c 'with python3 (pid [0-9]*), which stays on this node, is preserved')" 2
 on n1 netctl migrate asks n2 --dry-run | has 'note: .*127.0.0.1:5432: the connection with python3'
-assert_eq "$(ends n1)" ""
+assert_empty ends n1
 
 step "every node lists both connections, with byte counts for each direction"
 on n1 netctl migrate asks n2
@@ -67,7 +67,7 @@ for node in n1 n2 n3; do
 done
 assert_eq "$(get n3 streams '[.[] | select(.sent == 5 and .received == 5 and .state == "flows")] | length')" 2
 assert_eq "$(ends n1 asks)" "$(both n2)"
-assert_eq "$(ends n1 other)" ""
+assert_empty ends n1 other
 on n2 netctl streams -j | same streams
 on n3 netctl streams | has 'unix *asks *n2 *python3 */run/answers *n1 *5 B'
 
@@ -92,7 +92,7 @@ assert_match "$(cat "$TMP/err")" 'cannot list the connections on n1'
 step "no connections are listed after the application returns to its home node"
 on n1 netctl migrate asks n1
 ask_both
-assert_eq "$(ends n3)" ""
+assert_empty ends n3
 on n3 netctl streams | has 'no local connections'
 
 step "a connection between two migrated applications is listed once"

@@ -90,7 +90,7 @@ was=$(joined)
 [ -n "$was" ] || fail "there is no inter-node connection"
 wait_get n1 status '.[0].state' up 20
 on n1 netctl key rotate --overlap 0
-is_reconnected() { [ -n "$(joined)" ] && [ -z "$(comm -12 <(echo "$was") <(joined))" ]; }
+is_reconnected() { [ -n "$(joined)" ] && joined | lacks -xF "$was"; }
 wait_for "the inter-node connection is replaced" 15 is_reconnected
 check_progress
 
@@ -155,4 +155,4 @@ cluster netd n2 kill
 on n2 pkill -KILL -x ssi-streams
 on n2 netd --cleanup
 assert_eq "$(settings)" "0 0 "
-[ "$(on n2 ls /sys/fs/bpf | grep -c netssi)" = 0 ] || fail "$(on n2 ls /sys/fs/bpf)"
+on n2 ls /sys/fs/bpf | lacks netssi || fail "pins are left"

@@ -59,7 +59,7 @@ for name, *how in (("tcp4", socket.AF_INET, socket.SOCK_STREAM, ("127.0.0.1", 80
                    ("letters", socket.AF_UNIX, socket.SOCK_DGRAM, "/run/letters.sock", "\0%s-%d-%d" % (os.uname().nodename, uid, gid))):
     print(sys.argv[1:], name, get(*how))
 END
-tries() { for who in "0 0" "1000 33" "1000 34"; do on "$1" python3 /share/try $who; done | sort; }
+tries() { for who in "0 0" "1000 33" "1000 34"; do on "$1" python3 /share/try $who || return; done | sort; }
 
 step "record which clients have access before the migration"
 on n1 ssi-run --detach --name server python3 /share/serve
@@ -70,7 +70,7 @@ for node in n1 n2 n3; do
 done
 cat "$TMP/n1"
 assert_eq "$(grep -c served "$TMP/n1")" $((7 + 6 + 3))
-assert_eq "$(cat "$TMP/n2" "$TMP/n3" | grep served || :)" ""
+assert_fails 1 grep served "$TMP/n2" "$TMP/n3"
 
 served() { grep served || :; }
 # Print the access that is allowed on the server's current node. Set GUARDED=1 on a kernel with BPF LSM.
@@ -82,7 +82,7 @@ for to in ${TO-n2 n3 n1 n2}; do
 	for node in n1 n2 n3; do
 		[ $node != n1 ] && [ $node = $to ] && continue
 		assert_eq "$(tries $node | served)" "$(served <"$TMP/$node")" "on $node, while it is on $to"
-		[ $node = n1 ] || assert_eq "$(on $node sh -c 'ls -d /run/*.sock /run/shut/* 2>/dev/null || :')" "" "left on $node"
+		[ $node = n1 ] || assert_empty on $node sh -c 'ls -d /run/*.sock /run/shut/* 2>/dev/null || :'
 	done
-	[ $to = n1 ] || assert_eq "$(tries $to | served | grep -vxFf <(more) || :)" "" "reached on $to"
+	[ $to = n1 ] || tries $to | served | lacks -vxFf <(more) || fail "more clients have access on $to"
 done

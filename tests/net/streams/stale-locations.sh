@@ -70,7 +70,7 @@ move tcp-server n1
 move tcp-client n1
 on n3 netctl leave
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 2
-has_no_link() { ! on n2 ss -Htn state established dst 10.77.0.3 | has .; }
+has_no_link() { on n2 ss -Htn state established dst 10.77.0.3 | lacks .; }
 wait_for "n2 loses its link to n3" 10 has_no_link
 assert_eq "$(get n1 streams 'map(select(.kind == "tcp")) | length')" 0 "the listed TCP connections"
 move tcp-server n2

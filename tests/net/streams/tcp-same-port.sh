@@ -48,7 +48,7 @@ asks_on()
 	touch "$NETDIR/share/look"
 	wait_for "the application makes progress" 10 test -e "$NETDIR/share/asked"
 	rm "$NETDIR/share/asked"
-	assert_eq "$(on "$1" cat /run/netssi/log/asks.log 2>/dev/null)" ""
+	assert_empty on "$1" netctl logs asks
 }
 for to in n2 n3 n2 n1 n3; do
 	asks_on n1

@@ -30,7 +30,7 @@ send()
 	wait_for "the datagrams are sent" 5 test ! -e "$share/send"
 }
 has_received() { [ "$(wc -l <"$share/received")" = "$1" ]; }
-is_closed_by_peer() { ! on n2 ss -Htnp state established | has ssi-streams; }
+is_closed_by_peer() { on n2 ss -Htnp state established | lacks ssi-streams; }
 
 on n1 ssi-run --detach --name receiver python3 /share/receiver
 wait_for "the receiver" 5 test -e "$share/received"

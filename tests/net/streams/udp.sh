@@ -133,7 +133,7 @@ all_well() # NODE: the application's current node
 	touch "$NETDIR/share/look514"
 	wait_for "the application logs on $1" 5 test -e "$NETDIR/share/log-of-$1"
 	rm "$NETDIR/share/log-of-$1"
-	assert_eq "$(on n1 netctl logs all)" ""
+	assert_empty on n1 netctl logs all
 }
 wait_for "its servers" 10 tells n1 ::1 5401 server
 wait_for "the one that is bound to lo" 10 tells n1 127.0.0.1 5403 bound

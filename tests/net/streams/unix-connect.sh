@@ -62,7 +62,6 @@ told() # PATH [UID GID]: print the reply that the application gets from PATH
 	cat "$NETDIR/share/told"
 }
 tells() { [ "$(told "$1")" = "$2" ]; }
-log() { on "$1" cat /run/netssi/log/asks.log 2>/dev/null || :; }
 nothing_left() # NODE
 {
 	on "$1" sh -c '! ls -d /run/db /run/y.sock /run/late* 2>/dev/null && ! grep ssi-names /proc/[0-9]*/mounts'
@@ -78,7 +77,7 @@ for to in n2 n3 n1 n2; do
 	assert_eq "$(told /run/y.sock)" "n1 0 0"
 	on n1 netctl migrate asks $to
 	assert_eq "$(told /run/y.sock)" "n1 0 0"
-	assert_eq "$(log $to)" ""
+	assert_empty on $to netctl logs asks
 	[ $to = n3 ] || wait_for "nothing is left on n3" 5 nothing_left n3
 done
 
@@ -91,7 +90,7 @@ step "the current node's server is restarted and recreates its directory"
 on n2 sh -c 'pkill -f "[s]erve /run/db/x.sock"; rm -r /run/db'
 serve n2 /run/db/x.sock
 wait_for "the home node answers" 5 tells /run/db/x.sock "n1 0 0"
-others() { log n2 | grep -c n2 || :; }
+others() { on n2 netctl logs asks | grep -c n2 || :; }
 until_then=$(others) # the local server is briefly reachable, see docs/reference/migration-limits.md
 
 step "the home node's server is restarted, and then ssi-streams"

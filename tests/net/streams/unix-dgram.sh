@@ -76,7 +76,7 @@ done
 touch "$NETDIR/share/enough"
 wait $flood
 wait_for "the last one" 20 heard box all
-assert_eq "$(on n1 netctl logs box | grep wrong | head)" ""
+on n1 netctl logs box | lacks -m 10 wrong || fail "wrong datagrams have arrived"
 
 step "senders are refused after the server exits"
 on n1 netctl signal box KILL

@@ -97,7 +97,7 @@ on n2 install -d -o 1001 -g 1001 /tmp/private /run/fixed /run/service
 on n2 ssi-run --detach --home n1 --name user setpriv --reuid 1001 --regid 1001 --clear-groups \
 	python3 /share/server /tmp/private/socket /run/fixed/below/socket /run/service/socket /tmp/user.sock
 reaches_all /run/service/socket /tmp/user.sock
-assert_eq "$(on n1 find /tmp/private /run/fixed -mindepth 1)" "" "the entries in root's directories"
+assert_empty on n1 find /tmp/private /run/fixed -mindepth 1
 on n2 netctl signal user KILL
 
 step "the paths of a private mount namespace are not created"

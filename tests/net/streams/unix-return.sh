@@ -28,7 +28,7 @@ reply()
 	wait_for "the reply" 10 test ! -e "$NETDIR/share/ask"
 	cat "$NETDIR/share/reply"
 }
-released() { ! on n2 ss -Hxl | has server.sock; }
+released() { on n2 ss -Hxl | lacks server.sock; }
 
 on n1 ssi-run --detach --name server socat unix-listen:/run/server.sock,fork pipe
 wait_for "the server" 5 on n1 test -S /run/server.sock

@@ -45,7 +45,7 @@ on n1 ssi-run --detach --name secure --health https:8443/ "${often[@]}" python3 
 for app in plain secure; do
 	health_is $app 'ok null'
 	wait_for "three checks of $app" 20 closes $app
-	assert_fails 1 has broken < <(on n1 netctl logs $app)
+	on n1 netctl logs $app | lacks broken || fail "$app reports a fault"
 done
 
 step "every node shows why a check fails, and follows a change of the reason"

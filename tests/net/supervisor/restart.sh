@@ -60,7 +60,7 @@ assert_eq "$(get n1 'apps db@n1' '.[0].weight')" 0 "the weight"
 step "the environment is not in the replicated log, the logs or netctl's output"
 for node in n1 n2 n3; do
 	assert_fails 1 on $node grep -rqs -D skip s3cr3t /var/lib/netssi /run/netssi
-	assert_fails 1 has s3cr3t < <(cluster log $node; on $node netctl apps -j)
+	{ cluster log $node && on $node netctl apps -j; } | lacks s3cr3t || fail "$node reveals the secret"
 done
 on n1 netctl signal db@n1 KILL
 wait_get n1 apps length 0

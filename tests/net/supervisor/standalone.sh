@@ -9,8 +9,8 @@ cluster_up 1
 tmpdir
 
 ! grep -qF "$TEST_TOP" "$TEST_O/bin/ssi-init" || fail "nodes that built ssi-init in different places have different ones"
-left() { on n1 sh -c 'ls -A /run/netssi/apps /run/netssi/lock /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null' || :; }
-nothing_left() { [ -z "$(left)" ]; }
+left() { on n1 sh -c 'ls -A /run/netssi/apps /run/netssi/lock /run/netssi/images 2>/dev/null | grep -v :; ls -d /sys/fs/cgroup/ssi.slice/*.scope 2>/dev/null; :'; }
+nothing_left() { prints_nothing left; }
 
 step "ssi-run fails if netd is not running"
 assert_fails 125 on n1 ssi-run true 2>"$TMP/err"

@@ -7,4 +7,4 @@ cluster_form 1
 on n1 ssi-run --detach --standby --name spare sleep 1000
 on n1 netctl signal spare TERM
 wait_get n1 apps length 0
-assert_eq "$(cluster log n1 | grep -c 'killed together' || :)" 0
+cluster log n1 | lacks 'killed together' || fail "netd warns about the start"

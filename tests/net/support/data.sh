@@ -27,6 +27,8 @@ says()
 	assert_eq $status "$1" "the status of ${*:4}: $(cat "$TMP/said")"
 	assert_match "$(cat "$TMP/said")" "$2"
 }
+# The former node moves its copy aside after a migration has ended, and the copy is usable only then.
+revert() { despite 'has no usable old copy' on n1 netctl data revert "$@"; }
 # wait_copies TEXT: wait until `netctl data` lists these nodes, states and generations for $D.
 wait_copies()
 {

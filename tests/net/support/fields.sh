@@ -68,10 +68,10 @@ same()
 	[ -s "$TMP/documented" ] || fail "netctl(8) lists no fields for $what $kind"
 	[ -s "$TMP/printed" ] || fail "nothing was printed by $what $kind"
 	undocumented=$(grep -vxF -f <(tr -d '?' <"$TMP/documented") "$TMP/printed" || :)
-	assert_eq "$(echo $undocumented)" "" "$what $kind prints keys that netctl(8) does not document"
+	assert_eq "$undocumented" "" "$what $kind prints keys that netctl(8) does not document"
 	# An empty list has no nested keys, so do not require them.
 	empty=$(sed -n 's/?$//; s/[.].*//p' "$TMP/documented" | sort -u |
 		while read -r list; do grep -q "^${list}[.]" "$TMP/printed" || echo "^${list}[.]"; done)
 	missing=$(grep -v '?$' "$TMP/documented" | grep -vxF -f "$TMP/printed" | grep -v "${empty:-^$}" || :)
-	assert_eq "$(echo $missing)" "" "$what $kind omits keys that netctl(8) documents"
+	assert_eq "$missing" "" "$what $kind omits keys that netctl(8) documents"
 }

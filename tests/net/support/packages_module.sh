@@ -14,7 +14,8 @@ install_debs "$dir"/netssi_*.deb "$dir"/libnetssi1_*.deb
 for program in netctl ssictl netd ssi-run; do
 	"$program" --version
 done
-ldd /usr/bin/netctl /usr/bin/ssi-* /usr/sbin/netd /usr/libexec/netssi/ssi-adopt.so /usr/lib/*/libnetssi.so.1 | has 'not found' && fail "a library is missing"
+ldd /usr/bin/netctl /usr/bin/ssi-* /usr/sbin/netd /usr/libexec/netssi/ssi-adopt.so /usr/lib/*/libnetssi.so.1 >/tmp/libraries
+assert_fails 1 grep 'not found' /tmp/libraries
 assert test -e /usr/lib/*/xtables/libxt_DIP.so
 netctl check || :
 netd >/tmp/netd.log 2>&1 &
@@ -48,6 +49,6 @@ netctl leave --force
 kill $netd
 wait $netd || :
 apt purge netssi netssi-dkms libnetssi1 || fail "apt-get purge: $(tail -n 20 /tmp/apt.log)"
-assert_eq "$(find / -xdev \( -path "$TEST_TOP" -o -path /var/cache -o -path /var/lib/apt -o -path /var/log -o -path /tmp \) -prune -o -print |
-	grep -E 'netssi|ssi_core|/netd(\.|$)|ssi-run|ssictl' | grep -vx '/.netssi-tree' || :)" "" "leftover files"
+find / -xdev \( -path "$TEST_TOP" -o -path /var/cache -o -path /var/lib/apt -o -path /var/log -o -path /tmp \) -prune -o ! -path /.netssi-tree -print >/tmp/files
+assert_fails 1 grep -E 'netssi|ssi_core|/netd(\.|$)|ssi-run|ssictl' /tmp/files
 ! grep netssi /etc/group || fail "the netssi group was not removed"

@@ -38,6 +38,6 @@ sockets_verify()
 {
 	on n1 netctl signal sockets USR1 >/dev/null
 	wait_for "the program verifies its sockets" 20 sockets_said verified
-	! on n1 netctl logs sockets | grep ^failed || fail "the state of some sockets has changed"
+	on n1 netctl logs sockets | lacks ^failed || fail "the state of some sockets has changed"
 	sockets_stop
 }

@@ -22,7 +22,7 @@ grep -q "^[0-9:.]* $mac >" <<<"$arps" && fail "a frame left with the VIP's MAC a
 step "exactly one node answers a ping"
 on client ping -q -c 3 -i 0.2 -W 1 $VIP
 assert_eq "$(on client ip neigh show $VIP | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
-on client ping -c 3 -i 0.2 -W 1 $VIP | grep -c DUP && fail "several nodes answered one ping" || :
+on client ping -c 3 -i 0.2 -W 1 $VIP | lacks DUP || fail "no node or several nodes answered a ping"
 
 step "ARP requests from nodes do not overwrite the client's neighbour entry for the VIP"
 for n in n1 n2 n3; do

@@ -10,7 +10,7 @@ on n1 sh -c 'ip link add br0 type bridge; ip link set br0 address 52:54:00:77:00
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n2 vips '.[0].nodes[] | select(.node == "n1") | "\(.dev) \(.xdp) \(.state)"' "br0 none up"
 on n1 sh -c 'bpftool net show dev br0 | grep -q dip_tc_in'
-on n1 sh -c 'bpftool net show dev eth0 | grep -q dip_' && fail "programs are left on eth0" || :
+on n1 bpftool net show dev eth0 | lacks dip_ || fail "programs are left on eth0"
 
 step "a server on the bridged node is reachable"
 redis n1

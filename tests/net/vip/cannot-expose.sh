@@ -18,7 +18,7 @@ refused()
 	assert_match "$(cat "$TMP/err")" "$regex"
 	assert_eq "$(get n1 vips length)" 0 "addresses"
 	for n in n1 n2; do
-		on $n sh -c 'ip rule | grep -q "proto 77" || ip route show table all | grep -q "proto 77"' && fail "rules or routes are left on $n" || :
+		on $n sh -c 'ip rule && ip route show table all' | lacks 'proto 77' || fail "rules or routes are left on $n"
 	done
 }
 
@@ -67,7 +67,7 @@ on n2 sh -c 'ip link add mv1 link eth0 type macvlan mode bridge; ip link set mv1
 director=$(on "$(get n1 vips '.[0].front')" cat /sys/class/net/mv0/address)
 assert_eq "$(on client arping -c 2 -W 0.1 -r -I eth0 10.99.0.100 | sort -u)" "$director" "MACs in ARP replies"
 on n1 netctl vip del 10.99.0.100
-assert_eq "$(on n2 ip rule | grep -c 10.99.0.100)" 0 "rules left"
+on n2 ip rule | lacks 10.99.0.100 || fail "rules are left"
 on n2 ip link del mv1
 
 step "a failure during setup is reported, and the VIP comes up once the cause is removed"

@@ -30,7 +30,7 @@ assert_eq "$(clients check)" "on: ${servers[*]}"
 netd_signal "${servers[0]}" CONT
 clients flows
 assert_eq "$(clients check)" "on: ${servers[*]}"
-assert_eq "$(clients end)" "" "backends with broken connections"
+assert_empty clients end
 clients release
 
 step "that backend loses power, and new connections and socket lookups bypass it"

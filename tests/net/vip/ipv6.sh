@@ -53,7 +53,7 @@ assert_match "$(cat "$TMP/told")" "$mac$"
 assert_eq "$(wc -l <"$TMP/told")" 1 "link-layer addresses told"
 grep "$mac >" "$TMP/nd" && fail "a frame left with the VIP's MAC as its source"
 grep -i 'bad icmp6 cksum' "$TMP/nd" && fail "a checksum is wrong"
-on client ping -c 3 -i 0.2 -W 1 $VIP6 | grep DUP && fail "several nodes answered one ping"
+on client ping -c 3 -i 0.2 -W 1 $VIP6 | lacks DUP || fail "no node or several nodes answered a ping"
 for n in n1 n2 n3; do
 	on $n ping -q -c 1 -W 10 $VIP6
 done

@@ -105,7 +105,7 @@ wait_for "the container is answered" 20 in_box n1 python3 /share/echo.py $VIP $V
 
 if full; then
 	step "the nftables table returns after a flush"
-	on n1 sh -c 'nft list ruleset >/run/saved; nft flush ruleset; nft -f /run/saved; nft flush ruleset' 2>&1 | { ! has .; }
+	on n1 sh -c 'nft list ruleset >/run/saved; nft flush ruleset; nft -f /run/saved; nft flush ruleset' 2>&1 | lacks .
 	wait_for "the table is back" 20 exempt
 
 	step "a firewall that accepts by ct state admits the node's programs, and containers with one more state"
@@ -184,7 +184,7 @@ fi
 step "vip del restores the rules and removes the address and the nftables table"
 full || on n1 netctl vip del $VIP6
 on n1 netctl vip del $VIP
-clean() { [ "$(rules n1)" = "$before" ] && ! on n1 sh -c 'ip addr; nft list tables' | has netssi; }
+clean() { [ "$(rules n1)" = "$before" ] && on n1 sh -c 'ip addr; nft list tables' | lacks netssi; }
 wait_for "nothing is left" 20 clean
 
 if full; then
@@ -203,7 +203,7 @@ if full; then
 	on n1 netctl vip add 10.77.0.200/24 --mode shared >"$TMP/out" 2>&1 || :
 	has 'a routing rule at preference 0' <"$TMP/out"
 	local_first
-	without() { ! rules n2 | has -F "to $1 iif"; }
+	without() { rules n2 | lacks -F "to $1 iif"; }
 	for address in 10.77.0.200 10.77.0.103 $VIP; do
 		on n1 netctl vip del $address
 		wait_for "the rules of $address are gone" 20 without $address

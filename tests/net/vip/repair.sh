@@ -88,7 +88,7 @@ churn=$!
 on client ping -q -c 30 -i 0.1 -W 2 $VIP >"$TMP/ping"
 has ' 0% packet loss' <"$TMP/ping" || fail "the address was away: $(cat "$TMP/ping")"
 assert up_on_n1
-has 'withdrawn' <"$NETDIR/log/n1/netd.log" && fail "the address was withdrawn" || :
+cluster log n1 | lacks withdrawn || fail "the address was withdrawn"
 # During the address changes, netd still restores deleted rules and can add a VIP.
 on n1 ip rule del table 7946
 wait_for "the rule is back" 5 rule_there
@@ -118,7 +118,7 @@ step "vip del restores the first rule and keeps unrelated routes"
 on n1 ip route add 192.0.2.0/24 dev eth0 2>/dev/null || :
 on n1 netctl vip del $VIP
 wait_for "the rule of table local is first again" 5 on n1 sh -c "ip rule | grep -q '^0:.from all lookup local'"
-on n1 sh -c "ip rule | grep -q 'proto 77'" && fail "a rule is left" || :
+on n1 ip rule | lacks 'proto 77' || fail "a rule is left"
 on n1 ip route | has 192.0.2.0/24
 assert_eq "$(on n1 sysctl -n net.ipv4.conf.eth0.accept_local)" 0 "accept_local"
 assert_eq "$(on n1 sh -c 'ls /sys/fs/bpf/netssi 2>/dev/null | wc -l')" 0 "pins"

@@ -19,7 +19,7 @@ started()
 	expose
 	cluster kill n3
 	cluster start n3
-	wait_for "the start is accepted" 20 on n3 ssi-run --detach --name early python3 -S -c "$echo_server"
+	despite 'no quorum|no lease' on n3 ssi-run --detach --name early python3 -S -c "$echo_server"
 	wait_for "a reply from the VIP" 5 replies
 }
 
@@ -30,7 +30,7 @@ arrived()
 	on n1 ssi-run --detach --name early sleep infinity
 	cluster kill n3
 	cluster start n3
-	wait_for "the migration" 20 on n1 netctl migrate early n3
+	despite 'n3 is (dead|down)|not up|cannot be reached' on n1 netctl migrate early n3
 	wait_for "the load" 20 loaded_twice
 	assert_eq "$(cluster log n3 | grep -o 'data path loaded\|early was migrated' | tail -n 1)" 'early was migrated'
 }

@@ -88,7 +88,7 @@ no_programs()
 {
 	local node
 	for node in n1 n2 n3; do
-		! on $node ip link show eth0 | has prog/xdp || return 1
+		on $node ip link show eth0 | lacks prog/xdp || return 1
 	done
 }
 wait_for "no interface has a program" 40 no_programs

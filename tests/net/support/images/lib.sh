@@ -63,7 +63,7 @@ nothing_left()
 	local node
 	for node; do
 		# shellcheck disable=SC2016
-		[ -z "$(on "$node" sh -c 'ls -A /var/lib/netssi/layers; grep -l /run/netssi/root /proc/[0-9]*/mountinfo
-			for file in /var/lib/netssi-files/*/netssi-image; do losetup -j $file; done; :' 2>/dev/null)" ] || return 1
+		prints_nothing on "$node" sh -c 'ls -A /var/lib/netssi/layers; grep -l /run/netssi/root /proc/[0-9]*/mountinfo
+			for file in /var/lib/netssi-files/*/netssi-image; do losetup -j $file; done; :' 2>/dev/null || return 1
 	done
 }

@@ -69,7 +69,7 @@ on_all power_on
 on_all configure
 cluster_form
 on n1 netctl set lease_ms 20000 # emulated guests are slow while another one boots
-wait_for "the VIP" 60 on n1 netctl vip add $VIP/24 # on a busy host, loading the data path outlasts the command
+expose
 
 step "one command for each service"
 on n1 netctl service add db --unit postgresql@17-main

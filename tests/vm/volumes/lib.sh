@@ -28,7 +28,7 @@ volumes_up()
 	install "$TEST_TOP/tests/vm/volumes/ledger.py" "$VMDIR/share/"
 	cluster_form
 	on n1 netctl set lease_ms "${1:-10000}"
-	wait_for "the VIP" 60 on n1 netctl vip add $VIP/24
+	expose
 }
 
 # Each query takes much CPU time in an emulated guest.

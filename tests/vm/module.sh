@@ -15,7 +15,7 @@ cp -r "$TEST_TOP/kmod" "$TEST_TOP/include" "$TMP"
 sed -i -E 's/(#define SSI_CORE_VERSION) ([0-9]+)/\1 9\2/' "$TMP/include/uapi/ssi/core.h"
 grep -q 'SSI_CORE_VERSION 9' "$TMP/include/uapi/ssi/core.h"
 for kdir in /lib/modules/*/build; do :; done
-env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -s -C "$kdir" M="$TMP/kmod" SSI_TOP="$TMP" modules
+env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u O -u V -u W make -s -C "$kdir" M="$TMP/kmod" SSI_TOP="$TMP" ssi_core.ko
 cluster_up 1
 cp "$TMP/kmod/ssi_core.ko" "$TEST_O"/bin/{listen-try,count-client} "$share/"
 at_exit "rm -f '$share'/{ssi_core.ko,listen-try,count-client}"

@@ -2,19 +2,22 @@
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
 RELEASES := $(if $(call selected,from-release released-node released-package released-containers released-data \
 	released-restart routing-rules skipped-release),released) \
-	$(if $(call selected,released-restart routing-rules skipped-release),release-0.1) \
+	$(if $(call selected,from-older-release released-containers released-data released-restart routing-rules \
+	skipped-release),release-0.2) \
+	$(if $(call selected,released-restart routing-rules),release-0.1) \
 	$(if $(call selected,from-first-release),first-release)
+ALL_RELEASES := released release-0.2 release-0.1 first-release
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the
 # tree has no git; the source is compiled inside.
-$(O)/released/Makefile $(O)/release-0.1/Makefile $(O)/first-release/Makefile: $(O)/%/Makefile: mk/%
+$(ALL_RELEASES:%=$(O)/%/Makefile): $(O)/%/Makefile: mk/%
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
 	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
 else
 .SECONDEXPANSION:
 # Build the installed files of a release. The empty ALL keeps its unit tests out of `stage`.
-$(O)/released/built $(O)/release-0.1/built $(O)/first-release/built: $(O)/%/built: $$(wildcard $(O)/$$*/Makefile)
+$(ALL_RELEASES:%=$(O)/%/built): $(O)/%/built: $$(wildcard $(O)/$$*/Makefile)
 	$(if $^,$(call say,MAKE,$(@D)))
 	$(if $^,$(Q)env -u MAKEFLAGS -u MAKEOVERRIDES -u O -u TREE make -C $(@D) -j$(JOBS) ALL= stage >$(@D)/log && touch $@)
 endif

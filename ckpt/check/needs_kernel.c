@@ -155,7 +155,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 		add_virtual_file(k->list, f->link);
 }
 
-/* CRIU restores the profile by its name. A target of release 0.2 checks only that it has AppArmor. */
+/* CRIU restores the profile by its name. */
 static void add_apparmor_profile(json_t *list, pid_t pid)
 {
 	json_t *need = json_object_get(list, "?" APPARMOR_PROFILES);

@@ -45,26 +45,13 @@ static int refuse(const struct ckpt_fd *f, const char *reason, char error[CKPT_E
 	return -EBUSY;
 }
 
-/* Returns true for state that an older release refuses on the source, but would lose as the target. */
-static bool needs_file(const struct ckpt_fd *f)
-{
-	_close_ int fd = f->socket.family == AF_UNIX && f->socket.flags & OPEN_SOCKET_UNREAD ? fds_get(f)
-											     : -1;
-
-	return (is_udp(&f->socket) && f->socket.flags & OPEN_SOCKET_ERROR_QUEUE) ||
-	       (fd >= 0 && f->socket.state != TCP_LISTEN && unix_passes_credentials(fd));
-}
-
-static int find_blocker(const struct sockets *s, bool saves, char error[CKPT_ERROR_MAX])
+static int find_blocker(const struct sockets *s, char error[CKPT_ERROR_MAX])
 {
 	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
 		const struct blocker *b = socket_blocker(s, f);
 
 		if (b)
 			return refuse(f, b->reason, error);
-		if (!saves && needs_file(f))
-			return refuse(f, "the target's release cannot restore unread errors or credentials",
-				      error);
 	}
 	return 0;
 }
@@ -128,7 +115,6 @@ static int save_sockets(struct sockets *s, char error[CKPT_ERROR_MAX])
 int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(sockets_free) struct sockets s = {.relayed = relayed};
-	bool saves = has_file(dir);
 	int err;
 
 	unix_backlog_release(false);
@@ -136,8 +122,8 @@ int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed
 	consumed = false;
 	open_each(all, sockets_add, &s);
 	sockets_sort(&s);
-	err = find_blocker(&s, saves, error);
-	if (err || !saves)
+	err = find_blocker(&s, error);
+	if (err)
 		return err;
 	err = save_sockets(&s, error);
 	/* The file is also written after an error, because socket_state_undo() reads it. */

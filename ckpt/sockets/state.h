@@ -19,7 +19,7 @@
 
 /* ---- source ---- */
 
-/* Call this before the freeze, unless the target runs a release that ignores the file. */
+/* Call this before the freeze. The preloaded library tests for the file. */
 int socket_state_prepare(const char *dir);
 /*
  * Call this after CRIU's dump. `relayed` is true if ssi-streams takes over the listening sockets. Returns

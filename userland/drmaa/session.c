@@ -160,12 +160,7 @@ static int get_state(const char *id, int *state, struct diagnosis d)
 		   : DRMAA_PS_UNDETERMINED; /* it may have exited with output left to write */
 	err = ask_netd("jobs", json_pack("{so}", "job", jsonline_string(id, ID_SIZE)), &list,
 		       DRMAA_ERRNO_DRM_COMMUNICATION_FAILURE, d);
-	/* A netd of release 0.2 lists all jobs. */
-	json_array_foreach(list, i, entry)
-	{
-		if (!strcmp(field_text(entry, "job"), id))
-			*state = listed_state(field_text(entry, "state"));
-	}
+	json_array_foreach(list, i, entry) *state = listed_state(field_text(entry, "state"));
 	json_decref(list);
 	return err ?: *state == DRMAA_PS_UNDETERMINED ? fail_unknown(id, d) : 0;
 }

@@ -7,7 +7,7 @@
  * migration. While that node is down the application waits, so a service comes back when its data does, or
  * when the operator returns to an old copy.
  *
- * netd names the node. In a cluster with nodes of release 0.2 it cannot, and the symlink that the last
+ * netd names the node. While it does not use its table (netd/apps/data/data.h), the symlink that the last
  * migration left in place of the directory decides.
  */
 #include <errno.h>

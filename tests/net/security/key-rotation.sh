@@ -122,8 +122,8 @@ cluster_id=$(on n2 jq -r .cluster /var/lib/netssi/identity)
 thief()
 {
 	on n1 cat /etc/netssi/key >"$NETDIR/share/stolen"
-	on client timeout 600 python3 /share/thief.py "$1" "key-$(key_name)" "$(cat "$NETDIR/share/stolen")" '{"v": 1, "vmin": 1, "cluster": "'"$cluster_id"'",
-		"purpose": "raft", "raft_id": "77", "address": "10.77.0.2:7946", "node": 2, "generation": 0, "shares": true}' >"$TMP/$1" 2>&1 &
+	on client timeout 600 python3 /share/thief.py "$1" "key-$(key_name)" "$(cat "$NETDIR/share/stolen")" '{"v": 3, "cluster": "'"$cluster_id"'",
+		"purpose": "raft", "raft_id": "77", "address": "10.77.0.2:7946", "node": 2, "generation": 0}' >"$TMP/$1" 2>&1 &
 	wait_for "the thief's handshake" 10 grep -q knocks "$TMP/$1"
 }
 key_name() { grep -h -o 'key is now number [0-9]*, [0-9a-f]*' "$NETDIR/log/n1/netd.log" | tail -n 1 | sed 's/.*, //'; }

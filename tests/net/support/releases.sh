@@ -38,3 +38,14 @@ upgrade()
 	install_release "$@"
 	restart_netd "$1"
 }
+
+# upgrade_together NODE...: skips releases by giving all nodes the current one at the same time. The lease must
+# outlast the restarts.
+upgrade_together()
+{
+	local node
+	for node; do install_release "$node"; done
+	for node; do cluster netd "$node" kill; done
+	for node; do cluster netd "$node" start; done
+	for node; do wait_get "$node" status '.[0].state' up 20; done
+}

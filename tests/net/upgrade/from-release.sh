@@ -122,6 +122,19 @@ checkpoints()
 	done
 }
 
+# Each node declares a service that starts on the next one, and that the remaining node deletes.
+services()
+{
+	local from to
+	for from in $NODES; do
+		to=n$((${from#n} % 3 + 1))
+		on "$from" netctl service add idle --node "$to" -- sleep 1d
+		wait_get "$from" 'apps idle' '.[0] | "\(.node) \(.state)"' "$to running"
+		on "n$((${to#n} % 3 + 1))" netctl service del idle
+		wait_get "$to" apps '[.[] | select(.app == "idle")] | length' 0
+	done
+}
+
 stage()
 {
 	step "$1"
@@ -139,23 +152,16 @@ mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
 if [ -z "${RELEASE-}" ]; then
 	for node in n3 n1 n2; do
-		if [ $node = n1 ]; then
-			assert_fails 1 on n3 netctl service add idle -- sleep 1d 2>"$TMP/err"
-			assert_match "$(cat "$TMP/err")" 'upgrade netssi on (n1, n2|n2, n1) before the cluster can use services'
-		fi
 		upgrade $node
 		stage "$node is upgraded"
+		services
 	done
 else
 	on n1 netctl set lease_ms 20000
-	for node in $NODES; do install_release "$node"; done
-	for node in $NODES; do cluster netd "$node" kill; done
-	for node in $NODES; do cluster netd "$node" start; done
+	upgrade_together $NODES
 	stage "all nodes are upgraded at the same time"
+	services
 fi
-
-step "services can be used as soon as all nodes are upgraded"
-on n1 netctl service add idle -- sleep 1d
 
 step "new applications get the new ssi-init"
 assert_eq "$(on n1 ssi-run --pre 'echo before' true)" before

@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that data directories work in a cluster with nodes of the released version, and that the directories
-# and links of that version are adopted once all nodes are upgraded.
+# Verifies that the data directories and links of release 0.2 are adopted when all nodes are upgraded, and that
+# the directories then migrate in a cluster with a node of the previous release.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/data.sh"
-start_with_release released
+start_with_release release-0.2
+need_release released
 cluster_up
 cluster_vip
 long_lease
@@ -23,7 +24,7 @@ travel()
 	done
 }
 
-step "the released version leaves chains of links"
+step "release 0.2 leaves chains of links"
 travel running n2 n3
 travel stopped n2 n3
 stop stopped
@@ -34,19 +35,8 @@ travel lost n3
 stop lost
 travel unmoved
 
-step "a mixed cluster follows links and records nothing"
-upgrade n1
-upgrade n3
-travel mixed n2 n3 n1 n2
-stop mixed
-for node in n1 n2; do
-	assert_eq "$(content $node mixed)" "n2 n2"
-done
-assert_eq "$(D=/srv/stopped content n2 stopped)" "n3 n3"
-assert_eq "$(get n1 data length)" 0
-
 step "the directories of running applications are adopted with their old copies"
-upgrade n2
+upgrade_together n1 n2 n3
 D=/srv/running wait_copies "n1 old 1, n2 old 2, n3 current 3"
 D=/srv/unmoved wait_copies "n1 current 1"
 for app in running unmoved; do
@@ -68,6 +58,16 @@ for change in rmdir mkdir; do
 	ended packaged n3
 done
 assert_eq "$(content n1 packaged) $(content n3 packaged)" "n2 n2 n2 n2"
+
+step "the previous release and this one share the records"
+upgrade n2 released
+travel mixed n2 n3 n1 n2
+stop mixed
+for node in n1 n2; do
+	assert_eq "$(content $node mixed)" "n2 n2"
+done
+assert_eq "$(D=/srv/stopped content n2 stopped)" "n3 n3"
+upgrade n2
 
 step "a link to a node that is lost can be reverted"
 D=/srv/lost

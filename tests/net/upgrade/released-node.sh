@@ -16,7 +16,7 @@ grep -v :/usr/lib/modules/ "$TEST_O/manifest" >"$NETDIR/share/manifest"
 
 redis n1
 wait_for "an answer" 5 answers
-cli setrange large 20000000 x # enough for the memory stream, which the release lacks
+cli setrange large 20000000 x # enough for the memory stream
 cli bitop not large large
 count_begin -i 2 -c 5
 for node in n2 n3 n1; do

@@ -5,6 +5,7 @@
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
 start_with_release release-0.1
+need_release release-0.2
 need_release released
 cluster_up
 cluster_vip
@@ -40,11 +41,12 @@ wait_for "a program of n1 counts" 20 grep -q '^[0-9]' "$TMP/inside"
 step "the nodes get the new rules while clients outside and on a node count"
 for node in n1 n2 n3; do
 	on $node ip rule | has '^100:.*lookup local'
-	upgrade $node released
+	upgrade $node release-0.2
 	for family in -4 -6; do
 		assert_eq "$(on $node ip $family rule | cut -d: -f1 | uniq | head -n 2 | xargs)" "0 32764" "preferences"
 	done
 done
+for node in n1 n2 n3; do upgrade $node released; done
 for node in n1 n2; do upgrade $node; done
 on n1 pkill -TERM -x count-client
 wait $inside || fail "the connection from n1 broke: $(tail -n 2 "$TMP/inside")"

@@ -1,42 +1,68 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that this release and release 0.1 refuse each other with a remedy, and that the remedy works.
+# Verifies that this release and release 0.2 refuse each other with a remedy, and that the remedy works.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release release-0.1
+start_with_release release-0.2
 need_release released
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 redis n1
 wait_for "an answer" 20 answers
 count_begin -i 2
 
-step "a node that skips a release names the nodes that are too old"
-install_release n3
-cluster netd n3 stop
-cluster netd n3 start
-wait_get n3 status '.[0].problems | any((.problem | test("n[12] runs a release before 0.2")) and (.remedy | test("0.2 first")))' true 20
-wait_for "the old nodes log the refusal" 20 grep -q 'runs a release before 0.2; upgrade to release 0.2 first' "$NETDIR"/log/n[12]/netd.log
+# switch NODE RELEASE: like `upgrade`, for a node that does not come up.
+switch()
+{
+	install_release "$@"
+	cluster netd "$1" stop
+	cluster netd "$1" start
+}
+# reports NODE ADDRESS true|false
+reports()
+{
+	wait_get "$1" status ".[0].problems | any((.problem | test(\"the node at $2.* runs a release that is too old\")) and
+		(.remedy | test(\"one release at a time\")))" "$3" 20
+}
+REFUSAL='supports protocol 2 to 3, the connecting node 1 to 1.*one release at a time'
+logs_refusal() { (cd "$NETDIR/log" && grep -q "refused this node's connection: .*$REFUSAL" "${@/%//netd.log}"); }
+levels() { wait_get n1 nodes 'map(.level) | join(" ")' "$1" 20; }
+
+step "a node that skips a release names a node that is too old"
+switch n2 current
+reports n2 '10.77.0.[13]' true
+wait_for "the old nodes log the refusal" 20 logs_refusal n1 n3
 
 step "the node returns with the release in between"
-for node in n3 n2 n1; do upgrade $node released; done
-levels() { wait_get "$1" nodes 'map(.level) | join(" ")' "$2" 20; }
-upgrade n3
-levels n3 '1 1 2'
+for node in n2 n1; do upgrade $node released; done
+
+step "a node that was down during both upgrades is refused, and keeps the cluster from using newer tables"
+cluster netd n3 stop
 for node in n2 n1; do upgrade $node; done
-levels n1 '2 2 2'
+levels '3 3 1'
+assert_fails 1 on n1 netctl service add idle -- sleep 1d 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'upgrade netssi on n3 before the cluster can use services'
+: >"$NETDIR/log/n3/netd.log"
+cluster netd n3 start
+wait_for "n3 logs the refusal" 20 logs_refusal n3
+reports n1 10.77.0.3 true
+
+step "that node can skip the release in between"
+upgrade n3
+levels '3 3 3'
+reports n1 10.77.0.3 false
+on n1 netctl service add idle --node n1 -- sleep 1d
 on n1 netctl migrate redis-server n2
 
 step "the cluster notices a downgrade"
 upgrade n3 released
-levels n1 '2 2 1'
+levels '3 3 2'
 
-step "a node of release 0.1 cannot join"
+step "a node of release 0.2 cannot join"
 on n3 netctl leave
-install_release n3 release-0.1
-cluster netd n3 stop
-cluster netd n3 start
+switch n3 release-0.2
 on n1 netctl token >"$TMP/token"
 assert_fails 1 on n3 netctl join 10.77.0.1 --token-file - <"$TMP/token" 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'release before 0.2.*0.2 first'
+assert_match "$(cat "$TMP/err")" "$REFUSAL"
 count_end

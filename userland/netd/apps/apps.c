@@ -367,7 +367,8 @@ int apps_start(struct netd *n, const struct apps_events *events)
 	if (err < 0)
 		return err;
 	starts_start(n);
-	err = apps_cmd_start(n) ?: constraints_start(n) ?: data_start(n);
+	constraints_start(n);
+	err = apps_cmd_start(n) ?: data_start(n);
 	if (err < 0)
 		return err;
 	return kddm_link(n->sets.apps, &app_linker, n);

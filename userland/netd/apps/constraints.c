@@ -166,12 +166,6 @@ void constraints_problems(struct netd *n, json_t *problems)
 	json_decref(groups);
 }
 
-/* Release 0.2 asks whether every node obeys rules. */
-static void peer_rules(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	peer_call_answer(call, json_object());
-}
-
 /* ---- changing the record ---- */
 
 struct change {
@@ -327,9 +321,8 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 		change_begin(n, r, app, json_deep_copy(given));
 }
 
-int constraints_start(struct netd *n)
+void constraints_start(struct netd *n)
 {
 	ctl_register(n->ctl, "rules", CTL_MEMBER, ctl_rules, n);
 	ctl_register(n->ctl, "rules-set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_rules_set, n);
-	return peer_handle(n->peers, "rules", peer_rules, n);
 }

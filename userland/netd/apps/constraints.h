@@ -44,6 +44,6 @@ void constraints_settle(struct netd *n, const char *app);
 /* Appends a warning for `netctl status` for each application that breaks a rule on its node. */
 void constraints_problems(struct netd *n, json_t *problems);
 
-int constraints_start(struct netd *n);
+void constraints_start(struct netd *n);
 
 #endif

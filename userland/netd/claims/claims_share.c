@@ -43,9 +43,7 @@ static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *
 {
 	const struct claims *c = arg;
 
-	/* Release 0.2 also asks for "shares". */
-	peer_call_answer(call, json_pack("{sb sb}", "shares", 1, "synced",
-					 datapath_groups_current(c->netd->datapath)));
+	peer_call_answer(call, json_pack("{sb}", "synced", datapath_groups_current(c->netd->datapath)));
 }
 
 int claims_share_start(struct claims *c)

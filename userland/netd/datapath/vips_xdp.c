@@ -38,7 +38,7 @@
 #define ASK_MS	  1000	/* time allowed for a write to the cluster */
 #define GRANT_MS  1000	/* from an extended lease being permitted until it is granted */
 #define LEAD_MS	  5000	/* time allowed for handing over leadership */
-#define OLD_MS	  5000	/* a node that has not extended its lease by then does not support turns */
+#define EXTEND_MS 5000	/* how long the other nodes get to extend their leases */
 #define DOWN_MS	  1500	/* a driver may take the link down after a delay */
 #define LATER_MS  60000 /* delay before the next attempt */
 
@@ -284,7 +284,7 @@ static bool all_leases_extended(struct datapath *dp)
 	return true;
 }
 
-/* Nodes of a version without turns are unaffected if the remaining voters form a quorum. */
+/* Nodes without an extended lease are unaffected if the remaining voters form a quorum. */
 static bool others_suffice(struct datapath *dp)
 {
 	const struct node_info *self = info_of(dp, datapath_self(dp));
@@ -299,7 +299,7 @@ static void give_up(struct datapath *dp)
 	if (!dp->xdp_turn.later_ms)
 		log_notice(
 			"XDP is left unchanged and tc steers alone: this node's link might stay down longer "
-			"than nodes that depend on it can wait; upgrade all nodes to this version");
+			"than nodes that depend on it can wait; netd will try again later");
 	dp->xdp_turn.later_ms = uv_now(dp->netd->loop) + LATER_MS;
 }
 
@@ -344,7 +344,7 @@ static bool advance_turn(struct datapath *dp)
 		step(dp, TURN_LEASES);
 		return !has_work(dp);
 	case TURN_LEASES:
-		if (!all_leases_extended(dp) && now - t->since_ms < OLD_MS) {
+		if (!all_leases_extended(dp) && now - t->since_ms < EXTEND_MS) {
 			t->granted_ms = now;
 			return false;
 		}

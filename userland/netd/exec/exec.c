@@ -68,13 +68,11 @@ static void on_opened(void *arg, int status, int fd)
 static void on_checked(void *arg, int status, json_t *answer)
 {
 	struct opening *o = arg;
-	json_t *allowed = json_object_get(answer, "allowed"), *hello;
+	json_t *hello;
 
 	if (status < 0) {
 		report_unreachable(o, status);
-	} else if (!allowed) {
-		report(o, "the node's release cannot run commands for other nodes; upgrade netssi there");
-	} else if (!json_is_true(allowed)) {
+	} else if (!json_is_true(json_object_get(answer, "allowed"))) {
 		report(o, "the node's netd.conf has exec = no");
 	} else {
 		hello = json_pack("{sb}", "handed", true);

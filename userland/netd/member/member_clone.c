@@ -227,7 +227,7 @@ bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello
 	bool connected;
 
 	if (!info || !instance || (raft_id == m->id.raft_id && instance == m->twins->instance))
-		return false; /* a joining node, an older netd without instance IDs, or this netd */
+		return false; /* a joining node, a hello without an instance ID, or this netd */
 	if (raft_id == m->id.raft_id) {
 		refuse(m, c, info->name, m->id.address);
 		return true;

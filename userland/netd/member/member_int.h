@@ -329,6 +329,8 @@ void member_refused(struct member *m, json_t *reply);
 /* member_level.c */
 void member_level_new(struct member *m);
 void member_level_tick(struct member *m);
+/* Notes a hello without a common protocol version for member_level_failure(). */
+void member_level_mismatch(struct member *m, json_t *hello);
 /* If the hello comes from a node that is too old, refuses it and returns true. Otherwise records the level. */
 bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose);
 /* Returns an error message if a member is refused because of its release, else NULL. */

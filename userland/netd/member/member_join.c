@@ -232,8 +232,8 @@ static void start_join(struct member *m, const struct member_machine *machine)
 		member_job_fail(m, 1, "try again", "out of memory");
 		return;
 	}
-	c.hello = json_pack("{si si ss ss sb}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
-			    "purpose", "query", "name", m->id.name, "no_vote", m->id.no_vote);
+	c.hello = json_pack("{si si ss ss}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
+			    "purpose", "query", "name", m->id.name);
 	if (!secure_connect(m->secure, &c))
 		member_job_fail(m, 1, "try again", "out of memory");
 	json_decref(c.hello);
@@ -281,7 +281,6 @@ void member_hello_query(struct member *m, struct secure_conn *c, const char *ide
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
 			  "key_generation", (int)m->keys.generation);
 	generation_pack(reply, &m->id.generation);
-	json_object_set_new(reply, "no_vote", json_true()); /* release 0.2 requires this confirmation */
 	secure_answer(c, reply);
 	explicit_bzero(key, sizeof(key));
 }

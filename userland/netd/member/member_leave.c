@@ -31,8 +31,7 @@ void member_leave_over(struct member *m)
 
 struct take_out {
 	uint32_t node;
-	/* 0 from older versions; a mismatch means the node is gone and its number was reused */
-	uint64_t raft_id;
+	uint64_t raft_id; /* 0 if unknown; a mismatch means the node is gone and its number was reused */
 	bool force, silent;
 };
 

@@ -39,8 +39,6 @@ json_t *member_make_hello(void *arg, const char *purpose)
 			  raft_id, "address", m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
 	generation_pack(hello, &m->id.generation);
 	member_clone_pack(m, hello);
-	/* Release 0.2 refuses a node without this field while the cluster has a load-balanced port. */
-	json_object_set_new(hello, "shares", json_true());
 	return hello;
 }
 
@@ -167,7 +165,9 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 	struct member *m = arg;
 
 	if (!purpose || *member_version_differs(hello)) {
-		member_refuse(m, c, "run the same or adjacent versions of netssi on all nodes",
+		if (purpose)
+			member_level_mismatch(m, hello);
+		member_refuse(m, c, MEMBER_VERSION_REMEDY,
 			      purpose ? member_version_differs(hello)
 				      : "the hello message has no purpose field");
 		return;

@@ -15,8 +15,12 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/sets/feature_level.h"
 
-#define MEMBER_PROTOCOL	    LEVEL_0_3
-#define MEMBER_PROTOCOL_MIN LEVEL_0_2
+#define MEMBER_PROTOCOL	    LEVEL_0_4
+#define MEMBER_PROTOCOL_MIN LEVEL_0_3
+
+#define MEMBER_VERSION_REMEDY                                                                       \
+	"run the same or adjacent versions of netssi on all nodes: upgrade one release at a time, " \
+	"or all nodes at the same time"
 
 extern const unsigned int member_protocol;
 extern const unsigned int member_protocol_min;

@@ -36,7 +36,8 @@ json_t *move_groups_lost(json_t *files, json_t *answer)
 				"the application has joined a multicast group, which the target node cannot "
 				"rejoin",
 				"path", name + 1, "remedy",
-				"upgrade netssi on the target node, and restart the application once");
+				"restart the application, because an ssi-run of an earlier release waits "
+				"there");
 	}
 	return NULL;
 }

@@ -20,7 +20,6 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/sets/volume_table.h"
 
@@ -351,12 +350,6 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 		ctl_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
 		return;
 	}
-	if (bandwidth && !member_has_level(n->member, v.node, LEVEL_0_3)) {
-		ctl_fail(r, CTL_FAILED, "upgrade that node, or omit --bandwidth",
-			 "%s runs release 0.2, which cannot limit the bandwidth",
-			 member_name(n->member, v.node));
-		return;
-	}
 	w = calloc(1, sizeof(*w));
 	if (!w) {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
@@ -462,8 +455,7 @@ int moves_start(struct netd *n)
 	m->netd = n;
 	n->moves = m;
 	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_migrate, n);
-	err = peer_handle(n->peers, "move-run", peer_move_run, n)
-		      ?: peer_handle(n->peers, "move-run-limited", peer_move_run, n); /* from release 0.2 */
+	err = peer_handle(n->peers, "move-run", peer_move_run, n);
 	if (!err)
 		err = move_target_start(n);
 	if (!err)

@@ -32,10 +32,7 @@ static void on_opened(void *arg, int status, int fd)
 	_free_ struct opening *o = arg;
 	_close_ int stream = fd;
 
-	if (status == -EREMOTEIO) { /* it does not know the stream */
-		ctl_fail(o->request, CTL_FAILED, "upgrade that node, or run ssi-run there",
-			 "the release on %s cannot start programs for other nodes", o->node);
-	} else if (status < 0) {
+	if (status < 0) {
 		ctl_fail_status(o->request, status, o->node);
 	} else {
 		ctl_send_fd(o->request, stream);

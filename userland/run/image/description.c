@@ -173,24 +173,6 @@ static int add_given(json_t *mounts, int root, json_t *mount)
 	return 0;
 }
 
-/* A node of release 0.2 needs these entries if it starts the application; see ckpt/root/provided.h. */
-static void add_node_files(json_t *mounts, int root)
-{
-	static const char *const files[] = {"/etc/hosts", "/etc/resolv.conf"};
-	char place[PATH_MAX];
-
-	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
-		json_t *mount;
-
-		if (!resolve_place(root, files[i], place) || is_reserved(place) ||
-		    is_mounted(mounts, place, true))
-			continue;
-		mount = json_pack("{ss ss ss}", "kind", "node", "source", files[i], "place", place);
-		insert_sorted(mounts, mount);
-		json_decref(mount);
-	}
-}
-
 static void warn_about_volumes(json_t *mounts, int root, json_t *config)
 {
 	char place[PATH_MAX];
@@ -217,7 +199,6 @@ static int set_mounts(json_t *description, int root, json_t *config, json_t *giv
 	json_object_set_new(description, "mounts", mounts);
 	json_array_foreach(given, i, mount) if (add_given(mounts, root, mount) < 0) return -1;
 	warn_about_volumes(mounts, root, config);
-	add_node_files(mounts, root);
 	return 0;
 }
 

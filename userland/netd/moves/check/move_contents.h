@@ -2,7 +2,6 @@
 /*
  * Compares the content of the read-only files that are not transferred, such as the libraries of a Python
  * virtual environment in /srv. The source adds "digest" and "elf" to their entries in the ckpt_files() list.
- * An older target ignores both fields.
  */
 #ifndef SSI_MOVE_CONTENTS_H
 #define SSI_MOVE_CONTENTS_H

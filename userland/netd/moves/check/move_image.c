@@ -66,31 +66,3 @@ void move_image_check(json_t *refusals, json_t *image)
 	check_layers(refusals);
 	json_array_foreach(json_object_get(image, "mounts"), i, mount) check_mount(refusals, mount);
 }
-
-/* Returns what the target's release cannot do for this application, or NULL. */
-static const char *missing_feature(json_t *hello, json_t *answer)
-{
-	json_t *image = json_object_get(hello, "image");
-
-	if (image && !field_true(answer, "images"))
-		return "run container images";
-	if (field_int(image, "layout") > field_int(answer, "image_layout"))
-		return "run a container image that a newer release has started";
-	if (json_object_get(hello, "hostname") && !field_true(answer, "hostnames"))
-		return "keep the host name that --hostname has set";
-	if (json_object_get(hello, "settings") && !field_true(answer, "settings"))
-		return "apply this application's limits, process attributes or start and stop options";
-	return NULL;
-}
-
-void move_image_check_release(json_t *refusals, json_t *hello, json_t *answer, const char *target)
-{
-	const char *feature = missing_feature(hello, answer);
-	char reason[192];
-
-	/* Without "refusals", the target has rejected the request for another reason. */
-	if (!feature || !json_object_get(answer, "refusals"))
-		return;
-	snprintf(reason, sizeof(reason), "%s: the release on this node cannot %s", target, feature);
-	move_refuse(refusals, "", "upgrade that node, or choose another one", reason);
-}

@@ -7,7 +7,5 @@
 
 /* On the target, in a worker thread: checks that the root can be mounted. `image` may be NULL. */
 void move_image_check(json_t *refusals, json_t *image);
-/* On the source: refuses a target whose `answer` to the check shows that it would ignore the image. */
-void move_image_check_release(json_t *refusals, json_t *hello, json_t *answer, const char *target);
 
 #endif

@@ -69,9 +69,9 @@ void move_placement_check(json_t *notes, json_t *used, json_t *online)
 {
 	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
 		add_entry(notes,
-			  json_string("the target node runs an earlier release, on which SO_PEERCRED of the "
-				      "program's UNIX sockets reports user root"),
-			  "upgrade that node first if the program checks the credentials of its peers");
+			  json_string("an ssi-run of an earlier release waits on the target node, so "
+				      "SO_PEERCRED of the program's UNIX sockets will report user root"),
+			  "restart the application if it checks the credentials of its peers");
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");
 	note_missing(notes, json_object_get(used, "nodes"), json_object_get(online, "nodes"), "NUMA node");
 }

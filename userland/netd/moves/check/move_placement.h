@@ -7,7 +7,7 @@
 
 /*
  * Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". "unix_peers"
- * says that the node restores the peer credentials of UNIX sockets.
+ * says that the supervisor restores the peer credentials of UNIX sockets.
  */
 json_t *move_placement_online(void);
 /* Adds a note for each kind in `used` (ckpt_tasks_placement()) of which the target lacks a member. */

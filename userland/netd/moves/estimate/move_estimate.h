@@ -17,7 +17,7 @@ struct move_estimate {
 
 /* Returns this node's speed, for the target's reply to the checks. */
 json_t *move_estimate_speed(struct netd *n);
-/* Takes the target's speed from that reply. An older target is assumed to be as fast as this node. */
+/* Takes the target's speed from that reply. */
 void move_estimate_begin(struct move_source *s, json_t *speed);
 /*
  * Estimates the freeze from what is known so far. Returns a blocker if that exceeds the migration's limit,

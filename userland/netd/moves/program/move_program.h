@@ -10,8 +10,8 @@
  *   stream "program-files"               ->   saves the files in the file store
  *   move-prepare {"program":{NAME:PATH}} ->   has CRIU open PATH instead of NAME
  *
- * An older node sends neither field. Replaced files are then included in the images, and all other files
- * must exist on the target.
+ * With an older supervisor, the fields are absent. Replaced files are then included in the images, and all
+ * other files must exist on the target.
  */
 #ifndef SSI_MOVE_PROGRAM_H
 #define SSI_MOVE_PROGRAM_H

@@ -22,7 +22,6 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/moves/check/move_image.h"
 
 /* ---- check for blockers on the source ---- */
 
@@ -203,8 +202,6 @@ static bool on_target_checked(void *arg, json_t *answer)
 		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
 				   json_object_get(r, "remedy"));
 	}
-	move_image_check_release(s->refusals, supervisor_hello(move_source_supervisor(s)), answer,
-				 move_source_target(s));
 	move_check_add_notes(s->checked, answer);
 	move_localhost_note(s, json_object_get(s->checked, "notes"));
 	move_placement_check(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),

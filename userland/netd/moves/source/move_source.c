@@ -143,13 +143,11 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	return request;
 }
 
-/* Only release 0.2 reads "memory". */
 json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead)
 {
-	return json_pack("{ss sI sI sb sb sb sI sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id,
-			 "group", (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone",
-			 s->alone, "memory", (json_int_t)s->memory, "pipes", pipes, "sockets",
-			 move_fastpath_sockets(s->checked), "executed",
+	return json_pack("{ss sI sI sb sb sb sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "group",
+			 (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone", s->alone,
+			 "pipes", pipes, "sockets", move_fastpath_sockets(s->checked), "executed",
 			 json_object_get(s->checked, "executed"));
 }
 

@@ -34,11 +34,9 @@ bool move_target_supervisor_ready(struct netd *n, const char *app)
 	struct move_target *t = move_target_find(n, app);
 	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
 
-	/* Release 0.2 tests the fields that are always true. */
 	if (t && t->prepare)
-		move_target_answer(t, json_pack("{sb sb sb sb sb sb}", "rounds", true, "conns", true,
-						"queues", datapath_pending_conns(n->datapath), "awaits", true,
-						"alone", can->alone, "socket_state", true));
+		move_target_answer(t, json_pack("{sb sb}", "queues", datapath_pending_conns(n->datapath),
+						"alone", can->alone));
 	return t;
 }
 
@@ -96,6 +94,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
+	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
 	peer_call_answer(check->call,
 			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb}", "refusals", refusals,
 				   "notes", notes, "conns", move_conns_reads(check->netd), "groups",

@@ -24,7 +24,7 @@ struct move_target {
 	unsigned int pending; /* references held by pending callbacks */
 	uint32_t pid;
 	json_t *received; /* statistics from the supervisor */
-	/* program files with a different path here (move_program.h); NULL with an older source */
+	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
 	char why[256];
 	struct freeze_watch *pause; /* watchdog, started after the switchover */

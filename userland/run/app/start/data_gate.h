@@ -10,8 +10,8 @@
 #include <stdbool.h>
 
 /*
- * Call before the start. Closes the gate if netd has located the directories on another node; a node of
- * release 0.2 would not open it. Returns 0, or -ECANCELED after printing why the directories are unusable.
+ * Call before the start. Closes the gate if netd has located the directories on another node.
+ * Returns 0, or -ECANCELED after printing why the directories are unusable.
  */
 int data_gate_prepare(void);
 bool data_gate_is_closed(void);

@@ -39,6 +39,6 @@ case ${1-} in
 	"$TEST_TOP/scripts/tree" run --bind "$TEST_O" "$0" .build
 	# Do not use the default NETDIR. Starting a cluster there would delete the state of other tests'
 	# clusters.
-	NETDIR=$TEST_O/net/$TEST_NAME STAGE=$from CLUSTER=$TEST_TOP/tests/net/cluster "$TEST_TOP/tests/vm/demo"
+	NETDIR=$TEST_O/net/$TEST_NAME STAGE=$from "$TEST_TOP/tests/demo/run"
 	;;
 esac

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,8 +30,13 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
 
-#define PREPARE_MS 70000  /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
-#define MOUNT_MS   600000 /* a volume's journal may have to be replayed */
+#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
+
+/*
+ * A supervisor that may start its program does so however late it is, so only its reply or its exit can release the
+ * name. After a timeout, the program would run without the name, and another node could start a second instance.
+ */
+#define LAUNCH_MS UINT_MAX
 
 /* How long a standby leaves the name to the others if it would break --apart, or if its node has lost a link. */
 #define YIELD_MS 2000
@@ -185,11 +191,6 @@ static struct supervisor *start_supervisor(const struct start *s)
 	return supervisors_find(s->netd->apps->supervisors, s->socket);
 }
 
-static bool has_volume(const struct start *s)
-{
-	return json_object_get(json_object_get(supervisor_hello(start_supervisor(s)), "settings"), "volume");
-}
-
 static void start_launch(void *arg, const char *data_node, json_t *error)
 {
 	struct start *s = arg;
@@ -215,7 +216,7 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 					"home_up", home_up(s), "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
 					s->value.share && claims_group_at_limit(s->netd->claims)),
-			      has_volume(s) ? MOUNT_MS : SUPERVISOR_MS, on_start_reply);
+			      LAUNCH_MS, on_start_reply);
 }
 
 static void start_has_volume(void *arg, json_t *error)

@@ -14,7 +14,7 @@ INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packagi
 
 # `make deb`: packages the installed files, with the prefix /usr, into $(O)/deb.
 .PHONY: deb
-deb: all
+deb: manifest
 	+$(Q)mkdir -p $(O)/deb && $(MAKE) manifest prefix=/usr libdir=/usr/lib/$(MULTIARCH) MANIFEST=$(O)/deb/manifest
 	$(Q)scripts/pack $(O)/deb $(ARCH)
 include packaging/bundle/build.mk packaging/netboot/build.mk

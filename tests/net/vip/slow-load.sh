@@ -7,7 +7,7 @@ cluster_up
 cluster_vip
 tmpdir
 SECOND=10.77.0.101
-STALL_SECONDS=35 # longer than every time limit for a node that has loaded its data path
+STALL_SECONDS=45 # longer than every time limit for a node that has loaded its data path
 
 on n1 ssi-run --detach --name moved count-server 7001
 on n3 ssi-run --detach --name saved count-server 7002

@@ -164,9 +164,8 @@ static enum step_failure on_target_check_failed(void *arg, int status, json_t *e
 
 	if (status < 0)
 		return STEP_FAILS;
-	/* The target has waited for most of MOVE_PEER_MS before it gave this answer. */
-	if (field_true(error, "loading") && s->steps.tries < DATAPATH_LOAD_MS / MOVE_PEER_MS)
-		return STEP_AGAIN;
+	if (field_true(error, "loading"))
+		move_retry_target_loading(s);
 	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
 	return STEP_CONTINUES;
 }

@@ -18,6 +18,7 @@
 #include "move_source.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/later.h"
 
 #define MOMENTARY_REMEDY "try again"
@@ -143,6 +144,13 @@ void move_retry_refused(struct move_source *s)
 	}
 	s->again = AGAIN_MOMENTARY;
 	move_source_again(s);
+}
+
+/* The target waits for most of MOVE_PEER_MS before each such answer. */
+void move_retry_target_loading(struct move_source *s)
+{
+	if (s->retries < DATAPATH_LOAD_MS / MOVE_PEER_MS)
+		s->until_ns = uv_hrtime() + LIMIT_NS;
 }
 
 enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error)

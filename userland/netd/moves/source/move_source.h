@@ -172,6 +172,8 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_order orde
 bool move_source_again(struct move_source *s);
 /* Like move_source_again(), if all of s->refusals may be momentary. */
 void move_retry_refused(struct move_source *s);
+/* Extends the time for retries, because the target is still loading its data path. */
+void move_retry_target_loading(struct move_source *s);
 /* True if the remedy of a refusal or an error is to try again. */
 bool move_retry_is_momentary(json_t *refusal);
 /* A `failed` callback that sets s->again from the code of the supervisor's error. */

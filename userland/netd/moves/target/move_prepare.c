@@ -46,7 +46,7 @@ static bool datapath_is_ready(struct datapath *dp, const char *app)
 	return (datapath_bpf(dp) || !datapath_exposing(dp)) && datapath_serves(dp, app);
 }
 
-/* The source repeats its dry run while the answer has "loading". */
+/* The source keeps retrying while the answer has "loading". */
 static json_t *refuse_not_ready(const struct datapath *dp)
 {
 	json_t *answer = answer_error("try again in a moment", "the VIP is not configured on the node yet");

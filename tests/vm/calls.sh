@@ -18,5 +18,5 @@ for node in n1 n2; do
 done
 calls_compare synchronous /share/socket-calls
 for node in n1 n2; do
-	on $node journalctl -u netd | has 'closing the socket of' && fail "netd on $node closed an application's socket" || :
+	on $node journalctl -u netd | lacks 'closing the socket of' || fail "netd on $node closed an application's socket"
 done

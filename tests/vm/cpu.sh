@@ -13,7 +13,7 @@ LACKS=avx2,rdseed cluster start n2
 flags() { on "$1" sed -n 's/^flags.*: //p' /proc/cpuinfo | sed 1q; }
 assert_match " $(flags n1) " ' avx2 '
 assert_match " $(flags n1) " ' rdseed '
-flags n2 | { ! has -w -e avx2 -e rdseed; }
+flags n2 | lacks -w -e avx2 -e rdseed
 cluster_vip 2
 tmpdir
 

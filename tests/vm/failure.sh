@@ -72,7 +72,7 @@ wait_get n3 "ports :6379" length 0 5
 assert refused 6379
 cluster start n2
 up_is n1 3
-assert_eq "$(on n2 systemctl --failed --plain --no-legend)" "" "failed units on n2"
+assert_empty on n2 systemctl --failed --plain --no-legend
 assert_eq "$(get n1 apps length)" 0
 
 step "n2 is paused, n3 takes over its port, then n2 resumes"
@@ -90,7 +90,7 @@ for i in 1 2 3 4 5 6 7 8 9 10; do assert_eq "$(who)" 200 "the server that respon
 up_is n1 3
 wait_get n2 "ports :6379" '.[0].node' n3 30
 wait_get n2 apps '[.[] | select(.node == "n2")] | length' 0
-assert_eq "$(on n2 ss -Htan "src $VIP" | wc -l)" 0 "VIP sockets on n2"
+assert_empty on n2 ss -Htan "src $VIP"
 assert_eq "$(who)" 200
 on client pkill -TERM -x count-client
 wait $counter || :
@@ -119,7 +119,7 @@ for n in $NODES; do
 	assert_eq "$(get $n ports '[.[] | select(.state != "leased")] | length')" 0 "port claims from before the power loss"
 	now=$(on $n netctl set -j | jq '.[] | select(.key == "lease_ms").value')
 	[ "$now" -ge "$last" ] && [ "$now" -le $((last + 1)) ] || fail "lease_ms is $now on $n, $last was acknowledged"
-	assert_eq "$(on $n systemctl --failed --plain --no-legend)" "" "failed units on $n"
+	assert_empty on $n systemctl --failed --plain --no-legend
 done
 assert refused 6379
 serve_on n2 100
@@ -130,7 +130,7 @@ kernel()
 {
 	on n3 sh -c 'ip rule; ip -N route show table all | sort; ip neigh show nud permanent; bridge fdb show dev eth0 | sort
 		ls /sys/fs/bpf; find /sys/fs/cgroup -name "ssi-*"; nft list tables; tipc bearer list; lsmod | grep -c "^ssi_core"
-		cat /proc/sys/net/ipv4/conf/eth0/accept_local; ip -o link | grep -c ssi-hold' || :
+		cat /proc/sys/net/ipv4/conf/eth0/accept_local; ip -o link | grep -c ssi-hold || :'
 }
 on n3 ssi-run --detach --name nap sleep 1000
 wait_get n3 vips '[.[0].nodes[] | .state] | unique | join(" ")' up
@@ -140,9 +140,9 @@ on n3 netctl signal nap KILL
 wait_get n3 apps length 0
 on n3 systemctl stop netd
 on n3 netd --cleanup
-helpers_gone() { [ -z "$(on n3 find /sys/fs/cgroup -name 'ssi-keeper-*')" ]; }
+helpers_gone() { prints_nothing on n3 find /sys/fs/cgroup -name 'ssi-keeper-*'; }
 wait_for "systemd removes the scopes of the helpers" 10 helpers_gone
-kernel | tee -a /dev/stderr | grep -E '7946|netssi|ssi-|proto 77|eth:eth0' && fail "netd --cleanup left the state shown above"
+kernel | tee -a /dev/stderr | lacks -E '7946|netssi|ssi-|proto 77|eth:eth0' || fail "netd --cleanup left the state shown above"
 assert_eq "$(on n3 sh -c 'lsmod | grep -c "^ssi_core" || :')" 0 "modules"
-assert_eq "$(on n3 ip -o link show ssi-hold 2>/dev/null)" "" "hold device"
+on n3 ip -o link show | lacks ssi-hold || fail "the hold device is left"
 assert_eq "$(on n3 cat /proc/sys/net/ipv4/conf/eth0/accept_local)" 0 accept_local

@@ -71,7 +71,7 @@ race io_uring 10 -i -6
 step "the same race with UDP"
 race udp 10 -u
 for node in n1 n2; do
-	on $node journalctl -u netd | has 'closing the socket of' && fail "netd on $node closed an application's socket"
+	on $node journalctl -u netd | lacks 'closing the socket of' || fail "netd on $node closed an application's socket"
 done
 
 step "measure the latency of listen()"

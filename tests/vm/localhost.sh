@@ -103,5 +103,5 @@ for n in n1 n2; do
 	on $n systemctl stop netd
 	on $n pkill -KILL -x ssi-streams
 	on $n netd --cleanup
-	assert_eq "$(on $n sh -c 'ip xfrm state; ip xfrm policy; ip -o link show | grep ssi-' || :)" ""
+	assert_empty on $n sh -c 'ip xfrm state; ip xfrm policy; ip -o link show | sed -n /ssi-/p'
 done

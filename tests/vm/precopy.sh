@@ -34,7 +34,7 @@ nothing_left()
 	local n
 	for n in "$@"; do
 		wait_get "$n" moves length 0 20
-		no_images() { [ -z "$(on "$n" sh -c 'ls -A /run/netssi/images 2>/dev/null')" ]; }
+		no_images() { prints_nothing on "$n" sh -c 'ls -A /run/netssi/images 2>/dev/null; :'; }
 		wait_for "no images on $n" 20 no_images
 	done
 }

@@ -38,4 +38,4 @@ done
 wait_for "a healthy cluster" 60 on n2 netctl status --check
 count_end
 assert_eq "$(grep -c ': restarted$' "$TMP/out")" 3 "commands that survived the restart of netd"
-! boots n2 | has -Ff "$TMP/boots" || fail "a node has not rebooted"
+boots n2 | lacks -Ff "$TMP/boots" || fail "a node has not rebooted"

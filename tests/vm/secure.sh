@@ -111,14 +111,14 @@ plain() { on client sh -c 'modprobe tipc; tipc bearer enable media eth device et
 plain
 sleep_until=$((SECONDS + 5)) # longer than TIPC neighbour discovery takes
 while [ $SECONDS -lt $sleep_until ]; do
-	assert_eq "$(on client tipc link list | grep -c eth0 || :)" 0 "links of the client"
+	on client tipc link list | lacks eth0 || fail "the client has a link"
 done
 on client sh -c 'tipc bearer disable media eth device eth0
 	tipc node set key 0x00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff01020304
 	tipc bearer enable media eth device eth0'
 sleep_until=$((SECONDS + 5))
 while [ $SECONDS -lt $sleep_until ]; do
-	assert_eq "$(on client tipc link list | grep -c eth0 || :)" 0 "links of the client"
+	on client tipc link list | lacks eth0 || fail "the client has a link"
 done
 assert_eq "$(on n1 tipc link list | grep -c eth0)" "$links" "links of n1"
 on client sh -c 'tipc bearer disable media eth device eth0; rmmod tipc || :'

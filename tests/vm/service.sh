@@ -99,7 +99,7 @@ wait_for "the limits of the unit and its slice on n2" 10 has_limits n2
 on n1 systemctl restart redis-server
 wait_for "an answer" 20 answers
 assert_eq "$(get n3 apps '.[0].node')" n2 "the node with the data directory"
-assert_eq "$(cli get kept)" "" "kept, after a restart"
+assert_empty cli get kept
 on n1 systemctl stop redis-server
 wait_get n3 apps length 0 20
 assert refused 6379

@@ -18,7 +18,7 @@ on n2 sh -c 'echo "watchdog = /dev/watchdog0" >>/etc/netssi/netd.conf; systemctl
 wait_for "the problem" 20 reports 'No such file'
 on n2 modprobe softdog soft_noboot=1
 wait_for "a timeout of half a lease" 20 armed 'active 5'
-assert_eq "$(problems)" ''
+assert_empty problems
 on n2 ssi-run --detach sleep 1000
 guard=$(on n2 pgrep -x ssi-fence)
 assert_match "$(on n2 cat "/proc/$guard/cgroup")" 'fence.*\.scope'

@@ -86,9 +86,9 @@ for node in n1 n2 n3; do
 	step "$node: ${remove[$node]}"
 	on $node netctl leave
 	on $node sh -c "${remove[$node]}"
-	assert_eq "$(files $node | comm -13 "$TMP/$node" -)" '' "leftover files"
+	files $node | comm -13 "$TMP/$node" - | lacks . || fail "files are left"
 	assert_fails 1 on $node pgrep -x netd
-	assert_eq "$(on $node systemctl list-units --no-legend 'netssi*' 'netd*')" '' "leftover units"
+	assert_empty on $node systemctl list-units --no-legend 'netssi*' 'netd*'
 done
 
 for node in n2 n3; do
@@ -100,7 +100,7 @@ for node in n2 n3; do
 	on $node netctl init
 	on $node netctl leave --force
 	on $node sh -c "${remove[$node]/--purge/--remove}"
-	assert_eq "$(files $node | comm -13 "$TMP/$node" - | grep -v '\.wants/netd')" '' "leftover files"
+	files $node | comm -13 "$TMP/$node" - | lacks -v '\.wants/netd' || fail "files are left"
 done
 
 step "the purge of a removed package spares another installation, and the archive purges a removed one"

@@ -58,7 +58,7 @@ undisturbed_there
 step "purging succeeds after the node has left the cluster"
 on n1 netctl leave
 on n1 dpkg --purge netssi
-assert_eq "$(on n1 sh -c 'find /etc/netssi /var/lib/netssi /run/netssi /sys/fs/bpf/netssi -mindepth 1 2>/dev/null; getent group netssi
-	find /etc/systemd/system -name "netd*" -o -name "netssi*"')" "" "leftover files"
+assert_empty on n1 sh -c 'find /etc/netssi /var/lib/netssi /run/netssi /sys/fs/bpf/netssi -mindepth 1 2>/dev/null; getent group netssi
+	find /etc/systemd/system -name "netd*" -o -name "netssi*"'
 undisturbed_there
 count_end

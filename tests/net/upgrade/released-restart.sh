@@ -41,7 +41,7 @@ done
 on n1 netctl migrate exact n3
 restart exact
 wait_for "Redis asks for its password" 20 protected
-assert_fails 1 has reconstructed < <(on n3 netctl logs exact)
+on n3 netctl logs exact | lacks reconstructed || fail "the environment was reconstructed"
 
 step "after a migration under release 0.1, the environment comes from the program, with a warning"
 on n1 netctl migrate guessed n3

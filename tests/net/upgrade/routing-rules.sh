@@ -64,4 +64,4 @@ marked 7002 68
 step "the tests of the VIPs raise no alarm"
 cluster segment timeout 120 tcpdump -qnc 4 -i br0 'proto 253' >/dev/null
 wait_for "the cluster is healthy" 20 on n1 netctl status --check
-assert_eq "$(cat "$NETDIR"/log/n?/netd.log | grep -c 'clients cannot reach')" 0 alarms
+assert_fails 1 grep 'clients cannot reach' "$NETDIR"/log/n?/netd.log

@@ -41,5 +41,5 @@ assert_fails 1 on client rmmod dynstream
 on client pkill -KILL -x carrier-try
 wait $STRESS && fail "carrier-try exited before it was killed"
 on client /share/carrier-try at-once "$seed" "$seconds"
-assert_eq "$(on client cat /proc/net/ssi_carriers)" ""
+assert_empty on client cat /proc/net/ssi_carriers
 on client rmmod dynstream

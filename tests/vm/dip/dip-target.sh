@@ -28,7 +28,8 @@ echo "$before" | grep -x -e '-A PREROUTING -i lo -j DIP *'
 saved=$($tool-save)
 $tool -t raw -D PREROUTING -i lo -j DIP
 $tool -t mangle -F
-[ -z "$(rules)" ]
+flushed=$($tool-save)
+case $flushed in *"-A "*) exit 1 ;; esac
 echo "$saved" | $tool-restore
 [ "$(rules | sort)" = "$before" ]
 $tool -t raw -nL PREROUTING | grep '^DIP '

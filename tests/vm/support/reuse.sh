@@ -34,7 +34,7 @@ undo_last_test()
 	done
 }
 
-is_intact() { [ -s "$VMDIR/formed" ] && ! cluster status | has ' off' && same_value n1 vips "any(.addr == \"$VIP\")" true; }
+is_intact() { [ -s "$VMDIR/formed" ] && cluster status | lacks ' off' && same_value n1 vips "any(.addr == \"$VIP\")" true; }
 
 # fresh_nodes N: provides nodes that belong to no cluster and have the default configuration.
 fresh_nodes()

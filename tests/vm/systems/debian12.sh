@@ -70,5 +70,5 @@ assert_eq "$(on client $psql -c 'select count(*) = max(n) from acknowledged')" t
 step "the tc filters that replace tcx are removed"
 on n2 tc filter show dev lo egress | has loopback_out
 on n2 sh -ec 'netctl leave; systemctl stop netd; netd --cleanup'
-assert_eq "$(on n2 sh -c 'tc filter show dev lo egress; tc filter show dev eth0 ingress; tc filter show dev eth0 egress')" ''
+assert_empty on n2 sh -c 'tc filter show dev lo egress; tc filter show dev eth0 ingress; tc filter show dev eth0 egress'
 cluster check

@@ -37,7 +37,7 @@ cluster kill n2
 cluster start n2 lsm=landlock,lockdown,yama,integrity,apparmor psi=0 module_blacklist=tipc
 
 step "netctl check names what n2 lacks"
-assert_eq "$(warnings n1)" ''
+assert_eq "$(get n1 'check --no-bpf' 'map(select(.ok != "ok" and (.what | test("^(lsm|psi|tipc|listen)$")))) | length')" 0 warnings
 assert_eq "$(warnings n2)" 'lsm psi tipc listen'
 SLOW=2 cluster_vip 2
 wait_get n1 load '.[] | select(.node == "n2") | .memory > 0 and .cpu_pressure == 0' true

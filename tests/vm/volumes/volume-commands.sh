@@ -7,7 +7,7 @@
 . "$TEST_TOP/tests/net/support/images/build.sh"
 
 nodes_of() { volume "$1" '[.copies[].node] | join(" ")'; }
-no_files() { [ -z "$(on "$1" find /var/lib/netssi-volumes -name "$2.*")" ]; }
+no_files() { prints_nothing on "$1" find /var/lib/netssi-volumes -name "$2.*"; }
 
 for i in 1 2; do
 	on n$i sh -c "ip addr add 10.78.0.$i/24 dev eth0; printf 'bulk_address = 10.78.0.$i\nmetrics = 127.0.0.1:9466\n' >>/etc/netssi/netd.conf; systemctl restart netd"
@@ -186,5 +186,5 @@ path=$(image one)
 on n1 sh -c 'systemctl stop netd; netd --cleanup'
 assert_eq "$(on n1 sed -n 's/ *\([0-9]*\): cs:.* ro:\(\w*\).*/\1 \2/p' /proc/drbd)" '0 Primary'
 assert_eq "$(on n1 cat /sys/module/drbd/parameters/usermode_helper)" /usr/local/sbin/helper
-assert_eq "$(on n1 ip xfrm policy)" ''
+assert_empty on n1 ip xfrm policy
 assert on n1 test -s "$path"

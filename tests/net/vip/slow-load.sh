@@ -15,6 +15,10 @@ wait_get n1 'ports :7001' length 1
 wait_get n1 'ports :7002' length 1
 on n3 netctl checkpoint saved /var/lib/netssi/saved
 wait_get n1 apps length 1
+# A local connection can migrate only if the target confirms that it can relay one.
+on n1 sh -c 'setsid -f count-server 7003 >/dev/null 2>&1'
+wait_for "the local server" 5 on n1 nc -z 127.0.0.1 7003
+on n1 ssi-run --detach --name local count-client -i 200 127.0.0.1 7003
 
 step "n3 boots, and its loader blocks when it opens the kernel's BTF"
 cluster kill n3
@@ -50,6 +54,7 @@ begin()
 begin new-vip n1 vip add $SECOND/24
 begin same-vip n2 vip add $VIP/24
 begin migration n1 migrate moved n3
+begin local-migration n1 migrate local n3
 begin restore n3 restore /var/lib/netssi/saved
 sleep $STALL_SECONDS
 ended=''
@@ -64,7 +69,7 @@ for name in "${!pids[@]}"; do
 	wait "${pids[$name]}" || fail "$name: $(cat "$TMP/$name")"
 done
 assert_eq "$(get n1 vips '[.[].state] | join(" ")')" "up up"
-assert_eq "$(get n1 apps '[.[].node] | join(" ")')" "n3 n3"
+assert_eq "$(get n1 apps '[.[].node] | join(" ")')" "n3 n3 n3"
 for port in 7001 7002; do
 	wait_for "port $port" 5 on client nc -z -w 2 $VIP $port
 done

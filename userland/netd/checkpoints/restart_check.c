@@ -191,9 +191,11 @@ static bool await_address(void *arg)
 {
 	struct restart *r = arg;
 	struct datapath *dp = r->netd->datapath;
-	unsigned int polls = datapath_load_pending(dp) ? DATAPATH_LOAD_MS / ADDRESS_POLL_MS : ADDRESS_POLLS;
 
-	return datapath_exposing(dp) && r->steps.tries < polls && steps_later(&r->steps);
+	if (datapath_load_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
+		r->load_polls++;
+	return datapath_exposing(dp) && r->steps.tries < r->load_polls + ADDRESS_POLLS &&
+	       steps_later(&r->steps);
 }
 
 const struct step restart_address = {

@@ -20,6 +20,7 @@ struct restart {
 	struct restart *next;
 	struct underway underway; /* registered once the name is known */
 	struct netd *netd;
+	unsigned int load_polls; /* waits for the VIP while the data path was loading */
 	struct peer_call *call;
 	struct restart_dir dir;
 	/*

@@ -190,10 +190,22 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
+static void refuse_missing_features(struct move_source *s, json_t *answer)
+{
+	json_auto_t *lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
+
+	if (!field_true(answer, "streams"))
+		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
+	if (lost)
+		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
+				   json_object_get(lost, "remedy"));
+	json_array_append_new(s->refusals, move_estimate_check(s));
+}
+
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	json_t *lost, *r;
+	json_t *r;
 	size_t i;
 
 	json_array_foreach(json_object_get(answer, "refusals"), i, r)
@@ -208,19 +220,13 @@ static bool on_target_checked(void *arg, json_t *answer)
 	if (field_true(answer, "streams"))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
-	else
-		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
 	move_data_stream_choose(s, answer);
 	move_program_answered(s->program, json_object_get(answer, "program"));
-	lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
-	if (lost)
-		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
-				   json_object_get(lost, "remedy"));
-	json_decref(lost);
 	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
 	move_memory_choose(s, answer);
 	move_estimate_begin(s, json_object_get(answer, "speed"));
-	json_array_append_new(s->refusals, move_estimate_check(s));
+	if (answer) /* a target that has rejected the request has not named its features */
+		refuse_missing_features(s, answer);
 	if (json_array_size(s->refusals))
 		move_retry_refused(s);
 	if (s->how == MOVE_DRY_RUN)

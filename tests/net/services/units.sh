@@ -29,7 +29,7 @@ Environment="GREETING=good day"
 ExecStartPre=-/bin/false
 ExecStart=/usr/local/bin/demo $OPTIONS "it's ${GREETING}" %N $$5
 ExecReload=/bin/sh -c 'echo "reloads $MAINPID"'
-ExecStop=/bin/echo stops
+ExecStop=/bin/sh -c 'echo stops; [ ! -e /run/demo/1 ] || sleep 2'
 RuntimeDirectory=demo
 StateDirectory=demo
 UMask=027
@@ -84,6 +84,8 @@ wait_for "the packaged program runs" 5 on n1 test -s /run/demo/seen
 expected=$(on n1 cat /run/demo/seen)
 
 step "the service behaves like the unit, which is stopped and blocked"
+# These files delay the unit's stop. systemd is also still removing them when it reports that the unit has stopped.
+on n1 sh -c 'cd /run/demo && seq 100000 | xargs touch'
 cluster kill n3
 wait_get n1 nodes '.[2].state' dead 20
 on n1 netctl service add demo --unit demo 2>"$TMP/err"
@@ -92,9 +94,9 @@ assert has 'n3 is not up and was not checked' "$TMP/err"
 started="started with <-a> <*> <it's good day> <demo> <\$5>"
 has_started() { [ "$(on "$1" journalctl -t demo -o cat | grep -cxF "$started")" = "$2" ]; }
 wait_for "the unit and the service have the same arguments" 5 has_started n1 2
+assert unit_is n1 inactive
 wait_for "the program runs" 5 on n1 test -s /run/demo/seen
 assert_eq "$(on n1 cat /run/demo/seen)" "$expected"
-assert unit_is n1 inactive
 on n1 netctl export | lacks secret
 wait_for "n2 blocks the unit" 10 blocked n2
 on n2 flock /run/netssi/units.lock systemctl restart demo

@@ -129,6 +129,10 @@ static int stop(const char *unit)
 		r = sd_bus_message_append(call, "ss", unit, "replace");
 	if (r >= 0)
 		r = manager_run_job(bus, call, &error);
+	/* systemd reports the end of the job before it removes the runtime directories, but replies only afterwards. */
+	if (r >= 0)
+		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping", NULL,
+				       NULL, NULL);
 	return r >= 0 || sd_bus_error_has_name(&error, MANAGER ".NoSuchUnit") ? 0 : r;
 }
 

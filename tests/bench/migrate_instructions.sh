@@ -45,7 +45,7 @@ on client sysctl -qw net.ipv4.ip_local_port_range='1024 65535'
 on n1 netctl init >/dev/null
 on n1 netctl set lease_ms 60000 >/dev/null
 on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null
-retry on n1 netctl vip add $VIP/24
+on n1 netctl vip add $VIP/24
 on n1 ssi-run --detach /share/echo-server 6379 >/dev/null
 retry on client nc -z -w 1 $VIP 6379
 at=1

@@ -15,11 +15,13 @@ redis n1
 wait_for "an answer" 20 answers
 before=$(anonymous_kb n1)
 
+# Redis gets two huge pages before it disables them, so only its first migration needs pre-copy.
 step "a process that has disabled huge pages does not grow, and a small one needs no pre-copy"
-for node in n2 n1 n2; do
+on n1 netctl migrate redis-server n2
+kept=$(kept_programs)
+for node in n1 n2; do
 	assert_eq "$(get n1 "migrate redis-server $node" '.[0].rounds')" 1 "iterations, including the freeze"
-	assert [ "$(anonymous_kb $node)" -lt $((before + 1024)) ]
-	kept=${kept-$(kept_programs)}
+	assert [ "$(anonymous_kb $node)" -lt "$before" ]
 done
 
 step "a node verifies the programs only once"

@@ -99,5 +99,6 @@ assert_match "$(check_of ssi_core text)" 'does not know the key of "Other'
 step "a kernel without the BPF LSM enabled"
 boot lsm=landlock
 assert_eq "$(check_says)" ok
-assert_match "$(check_of listen remedy)" 'lsm=...,bpf'
+assert_eq "$(check_of listen remedy)" 'see lsm above'
+assert_match "$(check_of lsm remedy)" 'lsm=.*bpf'
 mode_is ssi_core asynchronous

@@ -89,7 +89,7 @@ RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),set
 
 help:
 	@echo 'make                 build everything'
-	@echo 'sudo make demo       live-migrate a service behind a virtual IP, in namespaces (VM=1: in VMs; KEEP=1 leaves them running)'
+	@echo 'sudo make demo       live-migrate a service behind a virtual IP, in namespaces (VM=1: in VMs; FULL=1: more steps; KEEP=1 keeps the cluster)'
 	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
 	@echo 'sudo make check-full run all tests at full size (hours) and record the results; BUDGET=MINUTES runs the most overdue tests,'
 	@echo '                     RESUME=1 omits those that have passed, and COMMIT=X tests a commit in a separate checkout'
@@ -134,7 +134,7 @@ export BUDGET COMMIT SINCE
 # Any other setting may change what a test does, so its run does not count as one at full size.
 NEUTRAL := BUDGET COMMIT RESUME SINCE TESTS O TREE V W JOBS LANES KEEP
 settings := $(foreach v,$(filter-out $(NEUTRAL),$(.VARIABLES)),$(if $(filter command,$(origin $v)),$v))
-other_size = $(strip $(foreach v,$(sort $(settings) SYSTEM NODES FUZZ_SECONDS SCHEDULES),$(if $($v),$v=$($v))))
+other_size = $(strip $(foreach v,$(sort $(settings) SYSTEM NODES SEED SLACK SLOW KDIR FUZZ_SECONDS SCHEDULES),$(if $($v),$v=$($v))))
 RECORD = O='$(O)' OTHER_SIZE='$(other_size)' tests/record
 
 FORWARD := $(filter-out $(HOST_GOALS),$(GOALS)) $(if $(filter install uninstall,$(GOALS)),manifest)
@@ -323,10 +323,13 @@ stage: manifest $$(CLUSTER_PROGRAMS)
 
 # ---- Tests ----
 export O TREE V FUZZ_SECONDS SEED SCHEDULES
-RUN = $(if $(SYSTEM),tests/system $(SYSTEM)) tests/run --log $(O)/log
+RUN = $(if $(SYSTEM),tests/system $(SYSTEM)) tests/run --log $(O)/log $(ONLY)
 # $(call pick,TESTS1,TESTS2) selects the tests named in $(TESTS) from both lists, or all of the first list
 # if TESTS is empty. The second list holds the tests that only check-full runs by default.
-pick = $(if $(TESTS),$(foreach t,$(TESTS),$(or $(filter $t %/$t %/$t.sh,$(sort $1 $2)),$(filter tests/net/$t/%,$1))),$1)
+pick = $(if $(TESTS),$(sort $(foreach t,$(TESTS),$(or $(filter $t %/$t %/$t.sh,$1 $2),$(filter tests/net/$t/%,$1)) $(call printed_as,$t,$1 $2))),$1)
+# The scripts that a name in the runner's output, SUITE/NAME or SUITE/NAME-PART, may refer to. The runner narrows them down.
+printed_as = $(if $(filter $(addsuffix /%,lint unit fuzz full net vm),$1),$(foreach s,$2,$(if $(filter $(basename $(notdir $s))%,$(notdir $1)),$s)))
+ONLY = $(if $(TESTS),$(if $(filter-out 1,$(words $(GOALS)))$(filter check,$(GOALS)),,--only '$(TESTS)'))
 need_root = @[ "$$(cat /proc/self/uid_map | awk '{ print $$3; exit }')" -gt 1 ] && [ $$EUID = 0 ] || \
 	{ echo "make $@: needs root; run: sudo make $@" >&2; exit 1; }
 
@@ -358,15 +361,16 @@ FULL_RUN = lint $(call pick,scripts/lint) vm $(call both,$(FULL_VM_TESTS),$(VM_T
 # $(call for_test,TEST,FILES) names files that only this test needs.
 for_test = $(if $(filter $1,$(FULL_RUN)),$2)
 # A run that may omit the upgrade tests builds an earlier release only when a test needs it. TESTED comes from tests/record.
-partial = $(BUDGET)$(RESUME)
+resume = $(filter-out 0,$(RESUME))
+partial = $(BUDGET)$(resume)
 check-full: all stage $$(call pick,$$(UNIT_TESTS)) $$(call for_test,tests/full/simulation.sh,$(O)/tests/kddm_world_test) \
 		$$(call for_test,tests/fuzz/run.sh,$$(FUZZERS)) $$(call for_test,scripts/lint,$$(LINT)) $(if $(partial),,releases)
 	$(need_root)
 	$(if $(partial),$(if $(TESTED),,$(error BUDGET and RESUME need git; run make outside the tree)))
-	@FULL=1 $(RUN) $(if $(TESTED),--record $(if $(TESTS),,--all)) $(if $(RESUME),--resume) $(if $(BUDGET),--budget $(BUDGET)) \
+	@FULL=1 $(RUN) $(if $(TESTED),--record $(if $(TESTS),,--all)) $(if $(resume),--resume) $(if $(BUDGET),--budget $(BUDGET)) \
 		$(if $(partial),--prepare tests/full/releases) $(FULL_RUN)
 check-status:
-	@FULL=1 SINCE='$(SINCE)' tests/record status $(FULL_RUN)
+	@FULL=1 SINCE='$(SINCE)' tests/record status $(ONLY) $(FULL_RUN)
 # Run the tests that have long repetitions at their largest size.
 soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)

@@ -18,21 +18,31 @@ is_local() { [[ ${TESTED-} = local-* ]]; }
 # Every change to a file updates its ctime, even a change that is later undone.
 sources_digest()
 {
-	(cd "$TEST_TOP" && find . \( -name build -o -name .git -o -path "./$(output_dir)" -o -path "./$RESULTS_NAME" \) -prune -o \
+	(cd "$TEST_TOP" && find . \( -name build -type d -o -name .git -o -path "./$(output_dir)" -o -path "./$RESULTS_NAME" \) -prune -o \
 		-type f ! -name '*.swp' ! -name '*~' -printf '%p %C@\n' | LC_ALL=C sort | sha256sum)
 }
 
 # Print O relative to the sources, or the default if O is elsewhere.
 output_dir() { (cd "$TEST_TOP" && realpath -m --relative-base=. "${O:-build}" | sed 's|^/.*|build|'); }
 
-# A merge keeps the lines of both branches (see .gitattributes), so the latest line of a test counts.
-latest() { grep -v '^#' | LC_ALL=C sort -s -k1,1 -k4,4r | awk 'NF == 6 && !seen[$1]++'; }
+# A merge keeps the lines of both branches (see .gitattributes). The line of the newer commit counts, and otherwise
+# the later one.
+latest()
+{
+	awk -v history="$HISTORY" '
+		BEGIN { for (n = split(history, commits); n > 0; n--) age[commits[n]] = n }
+		/^#/ || NF != 6 { next }
+		!($1 in line) || ($5 != commit[$1] && $5 in age && commit[$1] in age ? age[$5] < age[commit[$1]] : $4 > time[$1]) {
+			line[$1] = $0; time[$1] = $4; commit[$1] = $5
+		}
+		END { for (test in line) print line[test] }' | LC_ALL=C sort
+}
 
 read_results()
 {
 	local files=("$RESULTS")
 	! is_local || files=("${O:-build}/results.txt" "$RESULTS")
-	{ cat "${files[@]}" 2>/dev/null || :; } | latest || :
+	{ cat "${files[@]}" 2>/dev/null || :; } | latest
 }
 
 # rewrite_results CMD...: pass the lines through CMD. Concurrent runs take turns. The file is rewritten in place,

@@ -10,13 +10,13 @@
 	fail "cannot install git: $(tail -n 5 /tmp/git.log)"
 tmpdir
 unset O V KEEP TESTS FULL SOAK SYSTEM FUZZ_SECONDS SCHEDULES
-export DIR=$TMP LANES=1 GIT_{AUTHOR,COMMITTER}_{NAME=test,EMAIL=test@localhost}
+export LANES=1 GIT_{AUTHOR,COMMITTER}_{NAME=test,EMAIL=test@localhost}
 
 # program FILE CODE
 program() { printf '#!/bin/bash\n%s\n' "$2" | install -D /dev/stdin "$1"; }
 
 # A stand-in runs the commands in $DIR/NAME, if that file exists.
-stand_in() { program "$1" 'name=$(basename $0 .sh); echo $name >>$DIR/ran; [ ! -e $DIR/$name ] || . $DIR/$name'; }
+stand_in() { program "$1" "DIR=$TMP; "'name=$(basename $0 .sh); echo $name >>$DIR/ran; [ ! -e $DIR/$name ] || . $DIR/$name'; }
 
 commit() { git add -A && git commit -qm "$1" && git rev-parse --short=12 HEAD; }
 full_run() { : >"$TMP/ran"; make check-full "$@" 2>&1 | tee "$TMP/output" >&2; }
@@ -51,12 +51,12 @@ step "each outcome is recorded with its commit"
 git init -q
 first=$(commit first)
 assert_fails 2 status
-said 'missing +net/a .*5 of 5 tests'
+said 'missing +net/a .*0 passed, 0 failed, 0 skipped, 5 missing'
 echo 'exit 77' >"$TMP/c"
 assert_fails 2 full_run
 assert_eq "$(result a), $(result b), $(result c)" "passed $first $first, failed $first -, skipped $first -"
 assert_fails 2 status
-said 'failed +net/b .*skipped +net/c .*2 of 5 tests'
+said 'skipped +net/c .*failed +net/b .*3 passed, 1 failed, 1 skipped'
 
 step "a commit of the results does not change the sources"
 commit results
@@ -65,11 +65,19 @@ full_run RESUME=1
 assert_eq "$(ran) $(result b)" "b c passed $first $first"
 status SINCE=HEAD
 
+step "a test can be selected by its printed name, and a recorded run does not inherit its settings"
+echo '[ -z "${MOVES-}" ]' >"$TMP/a"
+MOVES=1 full_run RESUME=0 TESTS=net/a
+assert_eq "$(ran)" a
+assert_fails 2 status TESTS='a typo'
+said "is named 'typo'"
+
 step "uncommitted sources, other sizes and edits during a run are not recorded"
 before=$(cat tests/results.txt)
 echo 'exit 1' >"$TMP/a"
 touch new
 assert_fails 2 full_run TESTS=a
+said 'because new is not committed'
 rm new
 assert_fails 2 full_run TESTS=a MOVES=1
 echo 'echo >>mk/releases.mk; git checkout mk/releases.mk; exit 1' >"$TMP/a"
@@ -84,7 +92,7 @@ echo 'exit 1' >"$TMP/a"
 assert_fails 2 full_run TESTS='a c'
 assert_eq "$(result a)" "failed $second $first"
 assert_fails 2 status SINCE="$second"
-said "failed +net/a [^/]*last pass $first.old +net/b .*4 of 5 tests have not passed since"
+said "old +net/b .*failed +net/a [^/]*last pass $first.1 passed since $second, 1 failed, 0 skipped, 0 missing, 3 old"
 rm "$TMP/a"
 
 step "an older commit does not hide a newer result"
@@ -99,7 +107,7 @@ assert_eq "$(ran)" "a b c"
 set_seconds b 61
 full_run BUDGET=1 TESTS='b c'
 assert_eq "$(ran)" c
-said '1 tests did not fit'
+said 'did not fit into the budget: 1'
 
 step "COMMIT tests a checkout while the sources are edited, and a test that is gone loses its line"
 git rm -q tests/c.sh
@@ -117,7 +125,7 @@ set -m
 make check-full TESTS=a &
 wait_for "the test starts" 20 test -e "$TMP/waits"
 kill -TERM -- -$!
-assert_fails 143 wait $!
+wait $! && fail "the interrupted run has succeeded"
 set +m
 assert_eq "$(result a)" "passed $third $third"
 rm "$TMP/waits"
@@ -130,19 +138,22 @@ touch "$TMP/go"
 wait $!
 assert_eq "$(result a), $(result b)" "passed $fourth $fourth, passed $fourth $fourth"
 
-step "a merge keeps the latest result of each test"
+step "a merge keeps the result of the newest commit, even if an older commit has run later"
 commit results
 git checkout -qb other
+touch newest
+commit fifth
 echo 'exit 1' >"$TMP/b"
 assert_fails 2 full_run TESTS=b
 commit failure
 git checkout -q -
-full_run TESTS=a
+rm "$TMP/b"
+full_run TESTS='a b'
+sed -i 's/ 2[0-9]*-/ 2999-/' tests/results.txt
 commit pass
 git merge -q --no-edit other
 assert_fails 2 status
-said '^failed +net/b .*1 of 4 tests'
-rm "$TMP/b"
+said '^failed +net/b .*3 passed, 1 failed'
 
 step "a pass of a commit that the clone lacks counts, but not since a given commit"
 full_run TESTS=b

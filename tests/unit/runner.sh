@@ -52,6 +52,7 @@ script split parts 'parts a b/c; [ "${PARTS[0]}" = a ]'
 assert_fails 1 run net "$TMP/split.sh"
 assert_eq "$(summary)" "1 passed, 1 failed, 0 skipped"
 assert grep -q '^FAIL net/split-b-c ' "$TMP/output"
+assert_eq "$("$TEST_TOP/tests/run" --list --only net/split-a net "$TMP"/{split,other}.sh)" net/split-a
 
 step "a waived assertion counts as a skip, unless the test fails later"
 script waives '' 'waive "it was slow"'

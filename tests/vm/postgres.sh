@@ -61,7 +61,7 @@ for ((i = 1; i <= MOVES; i++)); do
 	at=$((3 - at))
 	step "migration $i, to n$at"
 	[ $i -gt 9 ] || upgrade n$((3 - at)) $app # upgrade packages under the running server
-	on n1 netctl migrate $app n$at -j 2>"$TMP/err" >"$TMP/move" || fail "$(cat "$TMP/err")"
+	migrate_alternating $i $app n$at 2>"$TMP/err" >"$TMP/move" || fail "$(cat "$TMP/err")"
 	jq -r '.[0] | "freeze \(.frozen_ms | floor) ms, \(.sockets) connections by \(.connections_by) \(.connections_why), \(.bytes / 1024 | floor) KiB, \(.frozen_bytes / 1024 | floor) KiB while frozen"' "$TMP/move"
 	wait_for "more transactions" 20 transactions_exceed "$(done_so_far)"
 	said 'execute next;' $((i + 1))

@@ -38,6 +38,7 @@ for node in n2 n1; do
 	download=$!
 	some() { [ "$(stat -c %s "$TMP/got")" -ge 100000 ]; }
 	wait_for "the download has started" 20 some
+	on n1 netctl set verify "$([ $node = n2 ] && echo off || echo on)"
 	on n3 netctl migrate nginx $node | tee "$TMP/out"
 	has ' 1 socket' <"$TMP/out" || fail "the download was not migrated"
 	on client touch /run/go
@@ -107,6 +108,7 @@ assert refused 6379
 step "stopping netssi-drain.service migrates the node's applications away"
 on n1 systemctl start redis-server
 wait_for "an answer" 20 answers
+on n1 netctl set verify off # the remaining steps use the default
 on n3 netctl migrate redis-server n1
 on n1 systemctl stop netssi-drain
 wait_get n2 apps '.[0].state' running

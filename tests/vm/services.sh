@@ -98,6 +98,7 @@ check_processes
 
 for node in n1 n2 n3; do
 	step "reboot $node, which runs: $(get $node apps "map(select(.node == \"$node\").app) | join(\" \")")"
+	on n1 netctl set verify "$([ $node = n2 ] && echo on || echo off)"
 	on $node reboot || :
 	wait_for "$node is off" 240 is_off $node
 	clients_continue rows pages count

@@ -77,6 +77,6 @@ install_on()
 {
 	local program
 	for program in "${@:2}"; do
-		on "$1" install /dev/stdin "/usr/local/bin/$program" <"$TEST_O/bin/$program"
+		on "$1" sh -c 'rm -f $0; cat >$0 && chmod +x $0' "/usr/local/bin/$program" <"$TEST_O/bin/$program"
 	done
 }

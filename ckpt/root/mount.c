@@ -363,6 +363,22 @@ static int begin_layer(void)
 	return make_dev_links(dev) ?: 1;
 }
 
+/*
+ * Creates the missing volumes that are inside a mount, or else the others. As with podman, they belong to the
+ * program's user. A volume whose place is read-only or is a file stays as it is.
+ */
+static void make_declared_volumes(int root, bool in_mounts)
+{
+	for (const char **place = image_root.volumes; place && *place; place++) {
+		_close_ int old = image_open_direct(root, *place, O_PATH), made = -1;
+
+		if (old == -ENOENT && (image_mount_of(*place) != NULL) == in_mounts)
+			made = open_place(root, *place, true);
+		if (made >= 0)
+			fchownat(made, "", image_root.uid, image_root.gid, AT_EMPTY_PATH);
+	}
+}
+
 static int fill_root(int root, bool is_new, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
@@ -385,10 +401,14 @@ static int assemble(char error[CKPT_ERROR_MAX])
 	int err = failed(error, "the writable layer", is_new < 0 ? is_new : mount_overlay());
 	_close_ int root = open(IMAGE_ROOT, O_PATH | O_CLOEXEC);
 
+	if (!err && is_new)
+		make_declared_volumes(root, false);
 	err = err ?: fill_root(root, is_new, error);
 	err = err ?: failed(error, "/dev", bind_dev(root)) ?: failed(error, "/sys", bind_sys(root));
 	for (size_t i = 0; !err && i < image_root.n_mounts; i++)
 		err = bind_listed(root, &image_root.mounts[i], error);
+	if (!err && is_new)
+		make_declared_volumes(root, true);
 	return err || image_root.nested ? err : bind_proc(root, error);
 }
 

@@ -39,12 +39,6 @@ for node in n1 n2; do
 		touch /srv/mounted/below/file'
 done
 
-podman()
-{
-	on n1 podman --root /run/podman --storage-driver vfs --cgroup-manager cgroupfs --events-backend none \
-		run -q --rm --network host --cgroups disabled --ulimit host "$@" </dev/null 2> >(cat >&2) | cat
-}
-
 # same_view EXPECTED ACTUAL [KEY...]: fail if the two reports differ in anything but the listed and the given keys.
 same_view()
 {

@@ -54,7 +54,7 @@ derive users symlink:etc/passwd:/srv/canary/passwd symlink:etc/hosts:/srv/canary
 assert_fails 125 run users --user canary true
 assert_eq "$(run users cat /etc/hosts)" "$(on n1 cat /etc/hosts)"
 on n1 mkdir /srv/volume
-assert_fails 125 run users --data /srv/volume:/data/below true
+assert_eq "$(run users --data /srv/volume:/data/below ls /srv/canary)" below
 assert_fails 125 run users --init --workdir /proc/2/root/srv/canary true
 run users --data /srv/volume:/mnt ln -s /srv/canary /mnt/below
 assert_fails 125 run users --mount /srv/volume/below:/mnt true

@@ -43,6 +43,7 @@ struct image_root {
 	uid_t uid;	   /* of the program */
 	gid_t gid;
 	const char *passwd_entry, *group_entry; /* lines that the image lacks for these IDs, or "" */
+	const char **volumes; /* the places of declared volumes that may be missing, with a NULL at the end */
 };
 
 /* The names in /dev that are mount points, with a NULL at the end. */

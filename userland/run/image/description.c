@@ -6,18 +6,19 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "ckpt/root/mount.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/image/healthcheck.h"
 #include "userland/run/image/import.h"
+#include "userland/run/image/place.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -31,6 +32,28 @@ static const char *shown(const char *text)
 	return json_string_value(clean);
 }
 
+/* Docker and podman ignore the case of field names, and handwritten configurations rely on that. */
+static json_t *with_standard_names(json_t *given)
+{
+	static const char *const names[] = {"architecture", "config",  "Entrypoint",  "Cmd",
+					    "Env",	    "User",    "WorkingDir",  "Volumes",
+					    "StopSignal",   "Shell",   "Healthcheck", "Test",
+					    "Interval",	    "Timeout", "Retries"};
+	json_t *result = json_object(), *value;
+	const char *key;
+
+	json_object_foreach(given, key, value)
+	{
+		const bool nested = !strcasecmp(key, "config") || !strcasecmp(key, "Healthcheck");
+
+		for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+			if (!strcasecmp(key, names[i]) && !json_is_null(value))
+				json_object_set_new(result, names[i],
+						    nested ? with_standard_names(value) : json_incref(value));
+	}
+	return result;
+}
+
 /* ---- command, environment and stop signal ---- */
 
 static void append_strings(json_t *list, json_t *more)
@@ -41,20 +64,30 @@ static void append_strings(json_t *list, json_t *more)
 	json_array_foreach(more, i, item) if (json_is_string(item)) json_array_append(list, item);
 }
 
-/* As with podman, --entrypoint takes a program or a JSON array, and also discards the image's Cmd. */
+/* As with podman, --entrypoint takes a program or a JSON array. */
+static json_t *parse_entrypoint(const char *text)
+{
+	json_t *words = json_loads(text, 0, NULL);
+
+	if (json_is_array(words))
+		return words;
+	json_decref(words);
+	return json_pack("[o]", json_string_nocheck(text));
+}
+
+/* The entrypoint [""] stands for none. As with podman, any --entrypoint but [] discards the image's Cmd. */
 static json_t *build_command(json_t *config, const char *entrypoint, char *const *args)
 {
-	json_t *cmd = json_array(), *words = entrypoint ? json_loads(entrypoint, 0, NULL) : NULL;
+	json_auto_t *given = entrypoint ? parse_entrypoint(entrypoint) : NULL;
+	json_t *cmd = json_array();
 
-	if (!entrypoint || json_is_array(words))
-		append_strings(cmd, words ?: json_object_get(config, "Entrypoint"));
-	else if (*entrypoint)
-		json_array_append_new(cmd, json_string_nocheck(entrypoint));
-	if (!entrypoint && !*args)
+	append_strings(cmd, given ?: json_object_get(config, "Entrypoint"));
+	if (json_array_size(cmd) == 1 && !json_string_length(json_array_get(cmd, 0)))
+		json_array_clear(cmd);
+	if (!json_array_size(given) && !*args)
 		append_strings(cmd, json_object_get(config, "Cmd"));
 	for (; *args; args++)
 		json_array_append_new(cmd, json_string_nocheck(*args));
-	json_decref(words);
 	return cmd;
 }
 
@@ -73,10 +106,16 @@ static json_t *build_environment(json_t *config, const struct image_options *o, 
 static int stop_signal(const char *text)
 {
 	const char *name = strncasecmp(text, "SIG", 3) ? text : text + 3;
+	static const char *const aliases[] = {[SIGABRT] = "IOT", [SIGCHLD] = "CLD", [SIGPOLL] = "IO"};
 	int number = atoi(name);
 
 	if (!strncasecmp(name, "RTMIN", 5))
 		number = SIGRTMIN + atoi(name + 5) % NSIG;
+	if (!strncasecmp(name, "RTMAX", 5))
+		number = SIGRTMAX + atoi(name + 5) % NSIG;
+	for (int sig = 1; sig <= SIGPOLL; sig++)
+		if (aliases[sig] && !strcasecmp(name, aliases[sig]))
+			return sig;
 	for (int sig = 1; sig < SIGRTMIN; sig++)
 		if (sigabbrev_np(sig) && !strcasecmp(name, sigabbrev_np(sig)))
 			return sig;
@@ -89,35 +128,21 @@ static int stop_signal(const char *text)
 
 /* ---- mounts ---- */
 
-static bool path_of(int fd, char out[PATH_MAX])
+/* Returns true if the image has a directory at this path. */
+static bool has_directory(int root, const char *path)
 {
-	ssize_t n;
+	_close_ int fd = image_open(root, path, O_PATH | O_DIRECTORY);
 
-	n = readlink(fd_path(fd).text, out, PATH_MAX - 1);
-	out[n > 0 ? n : 0] = '\0';
-	return n > 0;
+	return fd >= 0;
 }
 
-/* Resolves the symlinks in the part of `place` that exists in the image. The root itself becomes "". */
-static bool resolve_place(int root, const char *place, char out[PATH_MAX])
+/* A file is mounted over a symlink, such as /etc/localtime, but a directory is mounted at the link's target. */
+static bool mounts_directory(int root, json_t *mount)
 {
-	_close_ int fd = image_open(root, place, O_PATH | O_DIRECTORY);
-	const char *last = strrchr(place, '/');
-	_free_ char *parent = last ? strndup(place, (size_t)(last - place) ?: 1) : NULL;
-	char *top;
+	struct stat st;
 
-	if (fd >= 0) {
-		top = path_of(fd, out) ? strstr(out, "/" ROOT_FILES) : NULL;
-		if (top)
-			memmove(out, top + strlen("/" ROOT_FILES), strlen(top + strlen(ROOT_FILES)));
-		return top;
-	}
-	if (!parent || !strcmp(place, "/") || !strcmp(last, "/..") || strlen(place) >= PATH_MAX ||
-	    !resolve_place(root, parent, out) || strlen(out) + strlen(last) >= PATH_MAX)
-		return false;
-	if (last[1] && strcmp(last, "/.") != 0)
-		strcat(out, last);
-	return true;
+	return json_object_get(mount, "data") || has_directory(root, field_text(mount, "place")) ||
+	       (stat(field_text(mount, "source"), &st) == 0 && S_ISDIR(st.st_mode));
 }
 
 static bool is_reserved(const char *place)
@@ -158,7 +183,8 @@ static int add_given(json_t *mounts, int root, json_t *mount)
 	const char *given = field_text(mount, "place");
 	char place[PATH_MAX];
 
-	if (!resolve_place(root, given, place) || is_reserved(place) || is_mounted(mounts, place, false)) {
+	if (!image_place_resolve(root, given, mounts_directory(root, mount), place) || is_reserved(place) ||
+	    is_mounted(mounts, place, false)) {
 		log_err("cannot mount anything at %s; choose a place that is used only once, and that is not "
 			"/ "
 			"or in /dev, /proc or /sys",
@@ -173,22 +199,31 @@ static int add_given(json_t *mounts, int root, json_t *mount)
 	return 0;
 }
 
-static void warn_about_volumes(json_t *mounts, int root, json_t *config)
+/* Returns the declared volumes that the root may lack, and warns about those that no mount keeps. */
+static json_t *list_volumes(json_t *mounts, int root, json_t *config)
 {
+	json_t *missing = json_array(), *unused;
 	char place[PATH_MAX];
 	const char *volume;
-	json_t *unused;
 
 	json_object_foreach(json_object_get(config, "Volumes"), volume, unused)
 	{
-		const char *name = shown(volume);
+		const char *name;
+		bool is_kept;
 
-		if (resolve_place(root, volume, place) && !is_mounted(mounts, place, true))
+		if (!image_place_resolve(root, volume, true, place) || is_reserved(place))
+			continue;
+		is_kept = is_mounted(mounts, place, true);
+		if (is_kept || !has_directory(root, place))
+			insert_sorted(missing, json_pack("{ss}", "place", place));
+		name = shown(*volume == '/' ? volume : place);
+		if (!is_kept)
 			log_warn(
 				"the image declares the volume %s, whose files are lost when the application "
 				"exits; to keep them, add --data DIR:%s",
 				name, name);
 	}
+	return missing;
 }
 
 static int set_mounts(json_t *description, int root, json_t *config, json_t *given)
@@ -198,7 +233,7 @@ static int set_mounts(json_t *description, int root, json_t *config, json_t *giv
 
 	json_object_set_new(description, "mounts", mounts);
 	json_array_foreach(given, i, mount) if (add_given(mounts, root, mount) < 0) return -1;
-	warn_about_volumes(mounts, root, config);
+	json_object_set_new(description, "volumes", list_volumes(mounts, root, config));
 	return 0;
 }
 
@@ -235,6 +270,15 @@ static void warn_about_architecture(const char *reference, const char *architect
 			 shown(architecture), own, own);
 }
 
+/* ssi-init creates a missing directory, for which it needs a path without ".." or a dangling symlink. */
+static json_t *working_directory(int root, const char *path)
+{
+	char place[PATH_MAX];
+	bool is_new = !has_directory(root, path) && image_place_resolve(root, path, true, place) && *place;
+
+	return json_string(is_new ? place : NULL) ?: json_sprintf("%s%.4000s", *path == '/' ? "" : "/", path);
+}
+
 static int apply_config(const struct image_options *o, int root, json_t *config, struct image_start *out)
 {
 	const char *workdir = o->workdir ?: field_text(config, "WorkingDir");
@@ -243,8 +287,7 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 		log_err("%s has no command; add one after the options", o->reference);
 		return -1;
 	}
-	json_object_set_new(out->description, "workdir",
-			    json_sprintf("%s%.4000s", *workdir == '/' ? "" : "/", workdir));
+	json_object_set_new(out->description, "workdir", working_directory(root, workdir));
 	out->env = build_environment(config, o,
 				     out->user.unnamed_user ? field_text(out->description, "workdir")
 				     : *out->user.home	    ? out->user.home
@@ -252,7 +295,8 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 	name_user(out->description, &out->user);
 	json_object_set_new(out->description, "init", json_boolean(o->init));
 	json_object_set_new(out->description, "health",
-			    image_healthcheck(json_object_get(config, "Healthcheck")));
+			    image_healthcheck(json_object_get(config, "Healthcheck"),
+					      json_object_get(config, "Shell")));
 	json_object_set_new(out->description, "stop",
 			    json_integer(stop_signal(field_text(config, "StopSignal"))));
 	return set_mounts(out->description, root, config, o->mounts);
@@ -262,7 +306,8 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 		   struct image_start *out)
 {
 	_close_ int image = -1, root = -1, file = -1;
-	json_t *all, *config;
+	json_auto_t *written = NULL, *all = NULL;
+	json_t *config;
 	int err = -1;
 
 	*out = (struct image_start){.description = image_import(o->reference, o->pull)};
@@ -276,12 +321,13 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 		return -1;
 	}
 	file = image_open_direct(image, ROOT_CONFIG, O_RDONLY);
-	all = json_loadfd(file, 0, NULL);
+	written = json_loadfd(file, 0, NULL);
+	all = with_standard_names(written);
 	config = json_object_get(all, "config");
 	warn_about_architecture(o->reference, field_text(all, "architecture"));
 	user = user ?: field_text(config, "User");
 	out->cmd = build_command(config, o->entrypoint, args);
-	if (!all)
+	if (!written)
 		log_err("%s has an invalid configuration; build the image again", o->reference);
 	else if (!image_user_find(root, user, &out->user))
 		log_err("%s has no user or group '%s'; use --user with a name from the image, or with "
@@ -289,7 +335,6 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 			o->reference, shown(user));
 	else
 		err = apply_config(o, root, config, out);
-	json_decref(all);
 	return err;
 }
 
@@ -329,6 +374,16 @@ static int read_mount(json_t *mount, struct image_mount *out)
 	return -EPROTO;
 }
 
+/* Returns a list with a NULL at the end, or NULL. */
+static const char **read_volumes(json_t *volumes)
+{
+	const char **list = calloc(json_array_size(volumes) + 1, sizeof(*list));
+
+	for (size_t i = 0; list && i < json_array_size(volumes); i++)
+		list[i] = field_text(json_array_get(volumes, i), "place");
+	return list;
+}
+
 int image_select(json_t *description)
 {
 	json_t *mounts = json_object_get(description, "mounts");
@@ -336,7 +391,10 @@ int image_select(json_t *description)
 	const json_int_t layout = field_int(description, "layout");
 	size_t used = 0;
 	_free_ struct image_mount *list = calloc(n + 1, sizeof(*list));
-	int err = !list ? -ENOMEM : image_is_layer(field_text(description, "layer")) ? 0 : -EPROTO;
+	_free_ const char **volumes = read_volumes(json_object_get(description, "volumes"));
+	int err = !list || !volumes				     ? -ENOMEM
+		  : image_is_layer(field_text(description, "layer")) ? 0
+								     : -EPROTO;
 
 	for (size_t i = 0; !err && i < n; i++) {
 		err = read_mount(json_array_get(mounts, i), &list[used]);
@@ -345,11 +403,13 @@ int image_select(json_t *description)
 	if (err < 0 || layout < 0 || layout > IMAGE_LAYOUT_RUNTIME)
 		return err ?: -EPROTO;
 	free(image_root.mounts);
+	free(image_root.volumes);
 	image_root = (struct image_root){
 		.file = field_text(description, "file"),
 		.layer = field_text(description, "layer"),
 		.mounts = take_ptr(list),
 		.n_mounts = used,
+		.volumes = take_ptr(volumes),
 		.layout = (enum image_layout)layout,
 		.nested = layout >= IMAGE_LAYOUT_RUNTIME && !field_true(description, "init"),
 		.passwd_entry = field_text(description, "passwd"),

@@ -13,6 +13,7 @@
  *   mounts                  [{"kind","source","place"}], parents first. The kind is "volume", "bind",
  *                           "read-only" or "node". A volume has "data", the index of its --data directory.
  *                           Only IMAGE_LAYOUT_BASIC uses the kind "node".
+ *   volumes                 [{"place"}], parents first: the declared volumes that may have to be created
  *   layer                   the writable layer
  *   layout                  an enum image_layout; absent if release 0.2 started the application
  *

@@ -14,11 +14,16 @@
 #define LONGEST_MS	 (24 * 3600 * 1000)
 #define MOST_FAILURES	 1000
 
+static json_t *shell_words(json_t *shell)
+{
+	return json_array_size(shell) ? json_copy(shell) : json_pack("[ss]", "/bin/sh", "-c");
+}
+
 /* "Test" is ["CMD", WORD...], ["CMD-SHELL", LINE] or ["NONE"]. */
-static char *command_of(json_t *test)
+static char *command_of(json_t *test, json_t *shell)
 {
 	const char *form = json_string_value(json_array_get(test, 0)) ?: "";
-	json_t *words = !strcmp(form, "CMD-SHELL") ? json_pack("[ss]", "/bin/sh", "-c")
+	json_t *words = !strcmp(form, "CMD-SHELL") ? shell_words(shell)
 			: !strcmp(form, "CMD")	   ? json_array()
 						   : NULL;
 	char *text;
@@ -37,9 +42,9 @@ static int ms_of(json_t *given, const char *key)
 	return ns <= 0 ? DEFAULT_MS : (int)MAX(SHORTEST_MS, MIN(ns / NS_PER_MS, LONGEST_MS));
 }
 
-json_t *image_healthcheck(json_t *given)
+json_t *image_healthcheck(json_t *given, json_t *shell)
 {
-	_free_ char *what = command_of(json_object_get(given, "Test"));
+	_free_ char *what = command_of(json_object_get(given, "Test"), shell);
 	json_int_t failures = field_int(given, "Retries");
 
 	if (!what)

@@ -6,9 +6,9 @@
 #include <jansson.h>
 
 /*
- * Takes "Healthcheck" from the image's configuration. Returns a new object in the format of "health" in the
- * hello, or NULL if the image has no check.
+ * Takes "Healthcheck" and "Shell" from the image's configuration. Returns a new object in the format of
+ * "health" in the hello, or NULL if the image has no check.
  */
-json_t *image_healthcheck(json_t *given);
+json_t *image_healthcheck(json_t *given, json_t *shell);
 
 #endif

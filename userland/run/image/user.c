@@ -95,6 +95,8 @@ bool image_user_find(int root, const char *spec, struct image_user *out)
 	gid_t unused = 0;
 
 	*out = (struct image_user){0};
+	if (group && !*group)
+		group = NULL;
 	if (!user || !find_user(root, *user ? user : "0", out, name) ||
 	    (group && !find_group(root, group, &out->gid, &out->unnamed_group)) || out->uid > ID_MAX ||
 	    out->gid > ID_MAX)
@@ -102,7 +104,7 @@ bool image_user_find(int root, const char *spec, struct image_user *out)
 	if (!group && out->unnamed_user)
 		find_group(root, user, &unused, &out->unnamed_group);
 	add_group(out, out->gid);
-	if (!group && *name)
+	if (!strchr(spec, ':') && *name)
 		add_memberships(root, name, out);
 	return true;
 }

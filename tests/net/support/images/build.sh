@@ -6,6 +6,7 @@
 #
 #   root_begin ROOT [PROGRAM...]         create a root with static BusyBox, the programs and their libraries
 #   root_pack ROOT LAYOUT:TAG OPTION...  pack it, with these options of `umoci config`
+#   image_derive LAYOUT:TAG NEW JSON     add the tag NEW, with JSON as its "config" exactly as written
 #   image_busybox DIR, image_redis DIR, image_nginx DIR, image_postgres DIR
 #                                        build the image oci:DIR/layout:NAME
 #
@@ -48,6 +49,27 @@ root_pack()
 	umoci raw add-layer --image "$image" "$root.tar"
 	[ $# = 0 ] || umoci config --image "$image" "$@"
 	rm -rf "$root" "$root.tar"
+}
+
+# blob_edit LAYOUT DESCRIPTOR JQ-ARG...: store an edited copy of a blob, and print its descriptor.
+blob_edit()
+{
+	local blobs=$1/blobs/sha256 text sum
+	text=$(jq -ac "${@:3}" "$blobs/$(jq -r '.digest[7:]' <<<"$2")")
+	sum=$(printf %s "$text" | sha256sum | cut -c-64)
+	printf %s "$text" >"$blobs/$sum"
+	jq -c ".digest = \"sha256:$sum\" | .size = ${#text}" <<<"$2"
+}
+
+# shellcheck disable=SC2016
+image_derive()
+{
+	local layout=${1%:*} name='.annotations["org.opencontainers.image.ref.name"]' manifest config index
+	manifest=$(jq -c ".manifests[] | select($name == \"${1##*:}\") | $name = \"$2\"" "$layout/index.json")
+	config=$(blob_edit "$layout" "$(skopeo inspect --raw "oci:$1" | jq .config)" --argjson new "$3" '.config = $new')
+	manifest=$(blob_edit "$layout" "$manifest" --argjson new "$config" '.config = $new')
+	index=$(jq --argjson new "$manifest" '.manifests += [$new]' "$layout/index.json")
+	echo "$index" >"$layout/index.json"
 }
 
 # root_entrypoint ROOT LINE...: the lines run as the server's user, before the command.

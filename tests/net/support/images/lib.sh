@@ -5,6 +5,7 @@
 #
 #   images_begin NAME...   after cluster_up, build these images as $IMAGES:NAME. $SHARE is /share on the nodes.
 #   registry_begin         start a registry at $REGISTRY on n1, for user:secret; needs the layer docker-registry
+#   podman ARG...          `podman run` on n1; needs the layers podman, crun and netavark
 #   migrate APP NODE       migrate, and print the result as JSON
 #   inside APP CMD...      run CMD in the application
 #   stop APP               terminate the application and wait until it has exited
@@ -43,6 +44,12 @@ END
 	on n1 sh -c "mkdir -p /etc/containers; printf '[[registry]]\nlocation = \"$REGISTRY\"\ninsecure = true\n' >/etc/containers/registries.conf
 		setsid docker-registry serve /share/registry.yml >/tmp/registry.log 2>&1 </dev/null &"
 	wait_for "the registry" 60 on n1 nc -z 127.0.0.1 5000
+}
+
+podman()
+{
+	on n1 podman --root /run/podman --storage-driver vfs --cgroup-manager cgroupfs --events-backend none \
+		run -q --rm --network host --cgroups disabled --ulimit host "$@" </dev/null 2> >(cat >&2) | cat
 }
 
 migrate() { on n1 netctl migrate "$1" "$2" -j | jq -c '.[0]'; }

@@ -15,7 +15,7 @@ Release: 1
 Summary: Virtual IP with live migration and failover for Linux clusters
 License: GPL-2.0-only
 AutoReqProv: no
-Requires: kmod, systemd, tar
+Requires: findutils, kmod, systemd, tar
 Recommends: rsync
 
 %description

@@ -13,6 +13,23 @@ step "the results equal those of rsync, and the source is unchanged"
 on n1 /share/copies push </dev/null
 on n1 /share/copies get </dev/null
 
+step "a link deep in the tree stops the copy on its node, whoever owns it"
+name="-it's \"a\" \$dir"
+on n1 sh -ec 'mkdir -p "/opt/tree/a/$0"; touch /opt/tree/first "/opt/tree/a/$0/new"' "$name"
+on n2 sh -ec 'mkdir -p /srv/tree/a /opt/disk; ln -s /opt/disk "/srv/tree/a/$0"' "$name"
+for owner in root nobody; do
+	on n2 chown -h $owner "/srv/tree/a/$name"
+	run 1 on n1 netctl push all /opt/tree /srv
+	assert_match "$out$err" "n2: nothing was copied, because the symbolic link /srv/tree/a/-it's .*copy to its target, /opt/disk,"
+	assert_empty on n2 find /srv/tree /opt/disk -type f
+done
+assert on n1 test -e "/srv/tree/a/$name/new"
+on n2 rmdir /opt/disk
+run 1 on n1 netctl push n2 /opt/tree /srv
+on n2 sh -c 'mkdir /tmp/got; ln -s /srv /tmp/got/n1'
+run 1 on n2 netctl get n1 '/opt/tr*' /tmp/got
+assert on n2 test -L "/srv/tree/a/$name"
+
 step "a push onto the source leaves the source alone, also through shared storage"
 state() { on n1 sh -c 'stat -c "%i %h %y" $0 && getcap $0' "$1"; }
 for dir in /usr/local/bin /share; do

@@ -165,18 +165,49 @@ const struct netctl_command cmd_exec = {
 
 /* ---- push and get ---- */
 
-/* Returns NULL if nothing needs to be copied. `push` is NULL for get. */
-static const char **copy_command(const struct netctl *c, const struct push *push, const char *node)
+enum copy_step { COPY_CHECK, COPY_TRANSFER };
+
+/* Returns NULL if the step has nothing to do. `push` is NULL for get. */
+static const char **copy_command(const struct netctl *c, const struct push *push, enum copy_step step,
+				 const char *node)
 {
 	if (!push)
-		return get_command(node, c->arg[1], c->arg[2]);
-	return !strcmp(node, own_node) && push_is_in_place(push) ? NULL : push_command(push, node);
+		return (step == COPY_CHECK ? get_check_command : get_command)(node, c->arg[1], c->arg[2]);
+	if (!strcmp(node, own_node) && push_is_in_place(push))
+		return NULL;
+	return (step == COPY_CHECK ? push_check_command : push_command)(push, node);
+}
+
+/* Runs the step for the nodes on which everything has succeeded so far. */
+static void run_copy_step(const struct netctl *c, struct session *s, const struct push *push,
+			  enum copy_step step)
+{
+	for (struct target *t = s->targets; t < s->targets + s->n; t++) {
+		const char **argv = target_succeeded(t) ? copy_command(c, push, step, t->node) : NULL;
+
+		if (argv)
+			*t = (struct target){.node = t->node, .argv = argv};
+	}
+	for (size_t i = 0; i < s->n; i += COPIES_MAX) {
+		struct session batch = *s;
+
+		batch.targets += i;
+		batch.n = MIN(s->n - i, COPIES_MAX);
+		batch.local = true;
+		batch.input = step == COPY_TRANSFER && push && push->entries >= 0;
+		if (batch.input) {
+			dup2(push->entries, STDIN_FILENO);
+			lseek(STDIN_FILENO, 0, SEEK_SET);
+		}
+		session_run(&batch);
+		s->signal = batch.signal;
+	}
 }
 
 static int run_copy(struct netctl *c)
 {
 	struct push source, *push = c->command == &cmd_push ? &source : NULL;
-	struct session s = {0}, batch;
+	struct session s = {0};
 	int r = select_nodes(c, &s);
 
 	if (r)
@@ -185,25 +216,8 @@ static int run_copy(struct netctl *c)
 	if (r < 0)
 		return print_error(EXIT_FAILED, NULL, "%s: %s", c->arg[1], strerror(-r));
 	session_run(&s); /* finds the nodes that refuse, because rsync would only report a protocol error */
-	for (struct target *t = s.targets; t < s.targets + s.n; t++) {
-		const char **argv = target_succeeded(t) ? copy_command(c, push, t->node) : NULL;
-
-		if (argv)
-			*t = (struct target){.node = t->node, .argv = argv};
-	}
-	for (size_t i = 0; i < s.n; i += COPIES_MAX) {
-		batch = s;
-		batch.targets += i;
-		batch.n = MIN(s.n - i, COPIES_MAX);
-		batch.local = true;
-		batch.input = push && push->entries >= 0;
-		if (batch.input) {
-			dup2(push->entries, STDIN_FILENO);
-			lseek(STDIN_FILENO, 0, SEEK_SET);
-		}
-		session_run(&batch);
-		s.signal = batch.signal;
-	}
+	run_copy_step(c, &s, push, COPY_CHECK);
+	run_copy_step(c, &s, push, COPY_TRANSFER);
 	return report(c, &s);
 }
 

@@ -145,6 +145,95 @@ const char **push_command(const struct push *p, const char *node)
 			   text("%s:%s%s", node, to, p->directory ? "/" : ""));
 }
 
+/* ---- conflicts ---- */
+
+/*
+ * rsync deletes a file or a symbolic link, such as /lib, that is in the way of a directory. It also replaces
+ * an empty directory or a link to a directory with a file. Like cp, netctl refuses such a copy. Following the
+ * link instead would let its owner redirect root's files. Both ends of the test are shell scripts, because the
+ * node may have another release.
+ */
+
+/* Prints the type letter and the relative path of each entry of the sources. rsync reports a missing source. */
+#define LIST_SOURCES                                                               \
+	"for source; do ("                                                         \
+	"  path=${source%\"${source##*[!/]}\"}; name=${path##*/};"                 \
+	"  case $name in ''|.|..) parent=$source name=. ;; *) parent=${path%/*}/ " \
+	"name=${source#\"$parent\"} ;; esac;"                                      \
+	"  cd -P \"$parent\" && find \"./$name\" -printf '%y%p\\0'"                \
+	") 2>/dev/null; done"
+
+/* Fails if such an entry conflicts with an entry of the directory $1. */
+#define FIND_CONFLICT                                                                                       \
+	"cd -P \"$1\" 2>/dev/null || exit 0; xargs -0 sh -c '"                                              \
+	"for entry; do"                                                                                     \
+	"  path=${entry#?./}; path=${path%\"${path##*[!/]}\"};"                                             \
+	"  if [ -L \"$path\" ]; then"                                                                       \
+	"    case $entry in l*) continue ;; d*) ;; *) [ -d \"$path\" ] || continue ;; esac;"                \
+	"    what=\"the symbolic link\" remedy=\"copy to its target, $(readlink -m -- \"$path\"), or "      \
+	"remove the link\";"                                                                                \
+	"  elif [ -d \"$path\" ]; then"                                                                     \
+	"    case $entry in d*) continue ;; esac; what=\"the directory\";"                                  \
+	"  elif [ -e \"$path\" ]; then"                                                                     \
+	"    case $entry in d*) ;; *) continue ;; esac; what=\"the file\";"                                 \
+	"  else continue; fi;"                                                                              \
+	"  printf \"nothing was copied, because %s %s would be replaced with another type of file; %s\\n\"" \
+	"    \"$what\" \"${PWD%/}/$path\" \"${remedy:-remove or rename it first}\" >&2;"                    \
+	"  exit 1;"                                                                                         \
+	"done' sh || exit 1"
+
+/* Returns the text as one word of a shell. */
+static char *quoted(const char *word)
+{
+	struct buffer b = {0};
+
+	buffer_add(&b, "'", 1);
+	for (; *word; word++)
+		buffer_add(&b, *word == '\'' ? "'\\''" : word, *word == '\'' ? 4 : 1);
+	buffer_add(&b, "'", 2);
+	return b.data;
+}
+
+/* Returns a shell command that runs the script with one argument, on the node unless that is NULL. */
+static char *script_command(const char *node, const char *script, const char *argument)
+{
+	_free_ char *code = quoted(script), *word = quoted(argument), *name = NULL, *remote = NULL;
+	_free_ char *command = text("sh -c %s sh %s", code, word);
+
+	if (!node)
+		return take_ptr(command);
+	name = quoted(node);
+	remote = quoted(command);
+	return text("ssi-rsh %s %s", name, remote);
+}
+
+static const char **shell_command(const char *line)
+{
+	struct buffer argv = {0};
+
+	add(&argv, "sh");
+	return end_command(&argv, "-c", line);
+}
+
+const char **push_check_command(const struct push *p, const char *node)
+{
+	_free_ char *from = local_path(p->source), *to = remote_path(p->destination);
+	_free_ char *list = script_command(NULL, LIST_SOURCES, from);
+	_free_ char *find = script_command(node, FIND_CONFLICT, to);
+
+	return shell_command(text("%s | %s", list, find));
+}
+
+/* Like rsync, the node expands wildcards unless nothing matches. */
+const char **get_check_command(const char *node, const char *source, const char *directory)
+{
+	_free_ char *from = remote_path(source), *top = local_path(directory), *to = text("%s/%s", top, node);
+	_free_ char *list = script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
+	_free_ char *find = script_command(NULL, FIND_CONFLICT, to);
+
+	return access(to, F_OK) < 0 ? NULL : shell_command(text("%s | %s", list, find));
+}
+
 /* ---- the source of a push ---- */
 
 /* Returns a file or -errno. The leading slash keeps rsync from taking "#name" for a comment. */

@@ -19,5 +19,8 @@ bool push_is_in_place(const struct push *p);
 /* These return an argument vector that stays allocated. */
 const char **push_command(const struct push *p, const char *node);
 const char **get_command(const char *node, const char *source, const char *directory);
+/* These commands fail if the copy would replace a directory or a link to one. NULL means that it cannot. */
+const char **push_check_command(const struct push *p, const char *node);
+const char **get_check_command(const char *node, const char *source, const char *directory);
 
 #endif

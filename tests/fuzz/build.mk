@@ -66,6 +66,7 @@ $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state s
 $(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/tls.c userland/lib/proto/handoff.c \
 	userland/lib/util/log.c,-lssl -lcrypto)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
+$(call fuzzer,getent_output,userland/bundle/nss.c,)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
 	userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)

@@ -77,6 +77,7 @@ TEST(EnvFile, EncodingsAndLineEnds)
 					"A\0=\0\xe4\0\r\0\n\0B\0"s,
 					"\xfe\xff\0A\0=\0\xe4\0\n\0B"s})
 		EXPECT_EQ(env_file(data), "A=ä;B==;") << data;
+	EXPECT_EQ(env_file("\xfe\xff\0A\0=\x20\xac\xd8\x3d\xde\x00"s), "A=€\U0001f600;");
 }
 
 TEST(EnvFile, NothingIsDroppedSilently)
@@ -87,6 +88,7 @@ TEST(EnvFile, NothingIsDroppedSilently)
 		 "A\0="s,
 		 "save it as UTF-8"},
 		{"\xff\xfe\0\0A\0\0\0"s, "save it as UTF-8"},
+		{"\xfe\xff\0A\0=\xd8\x3d"s, "save it as UTF-8"},
 		{"A=1\r\nexport B=secret", "line 2 is not NAME=VALUE; remove the word export"},
 		{"A = secret", "line 1 is not NAME=VALUE"},
 		{"\xc2\xa0"

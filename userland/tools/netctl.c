@@ -45,7 +45,7 @@ static int run(int argc, char **argv)
 int main(int argc, char **argv)
 {
 	netctl_reserve_stdio();
-	setlocale(LC_CTYPE, "");
+	setlocale(LC_CTYPE, "C.UTF-8"); /* the cells of tables are UTF-8 in every locale */
 	signal(SIGPIPE, SIG_DFL);
 	print_init("netctl", wants_json(argc, argv));
 	return print_finish(run(argc, argv), EXIT_FAILED);

@@ -57,6 +57,7 @@ refuses n2 "${install[n1]}" 'belongs to another installation'
 
 step "each bundled file has a source version and a licence"
 on n1 sh -ec 'cd /usr/share/doc/netssi; for file in /usr/lib/netssi/*.so* /usr/libexec/netssi/criu; do
+	[ $file != /usr/lib/netssi/libnss_netssi.so.2 ] || continue
 	set -- $(grep "^$file " SOURCES); [ $# = 3 ]; [ -s licenses/$2 ]; done'
 
 cluster_vip 4

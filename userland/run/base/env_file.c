@@ -3,7 +3,7 @@
 #include "userland/run/base/env_file.h"
 
 #include <errno.h>
-#include <iconv.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,26 +13,49 @@
 
 #define FILE_MAX (4 << 20) /* more than execve() accepts by default */
 
-static char *from_utf16(const char *data, size_t len)
+static char *put_utf8(char *out, uint32_t c)
 {
-	size_t room = 2 * len;
-	_free_ char *text = calloc(1, room + 1);
-	char *in = (char *)data, *out = text;
-	iconv_t converter = iconv_open("UTF-8", "UTF-16");
-	bool converted;
+	const int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
 
-	if (converter == (iconv_t)-1)
-		return NULL;
-	converted = text && iconv(converter, &in, &len, &out, &room) != (size_t)-1;
-	iconv_close(converter);
-	return converted && text + strlen(text) == out ? take_ptr(text) : NULL;
+	*out++ = (char)(more ? 0xff80 >> more | c >> 6 * more : c);
+	for (int i = more - 1; i >= 0; i--)
+		*out++ = (char)(0x80 | (c >> 6 * i & 0x3f));
+	return out;
+}
+
+/* The byte-order mark at the start of `data` says which byte of a unit is the high one. */
+static uint32_t utf16_unit(const unsigned char *data, size_t at)
+{
+	const bool high = data[0] == 0xff;
+
+	return (uint32_t)data[at + high] << 8 | data[at + !high];
+}
+
+/* iconv() would load a module that the host may lack, or that does not match the bundle's glibc. */
+static char *from_utf16(const unsigned char *data, size_t len)
+{
+	_free_ char *text = len % 2 ? NULL : calloc(2, len);
+	char *out = text;
+
+	for (size_t at = 2; text && at < len; at += 2) {
+		uint32_t c = utf16_unit(data, at);
+
+		if ((c & 0xfc00) == 0xd800 && at + 2 < len && (utf16_unit(data, at + 2) & 0xfc00) == 0xdc00) {
+			at += 2;
+			c = 0x10000 + ((c & 0x3ff) << 10 | (utf16_unit(data, at) & 0x3ff));
+		} else if (!c || (c & 0xf800) == 0xd800) {
+			return NULL;
+		}
+		out = put_utf8(out, c);
+	}
+	return take_ptr(text);
 }
 
 /* Returns a string, or NULL if the data is not text. */
 static char *decode(const char *data, size_t len)
 {
 	if (len >= 2 && (!memcmp(data, "\xff\xfe", 2) || !memcmp(data, "\xfe\xff", 2)))
-		return from_utf16(data, len);
+		return from_utf16((const unsigned char *)data, len);
 	return memchr(data, 0, len) ? NULL : strndup(data, len);
 }
 

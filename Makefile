@@ -155,7 +155,7 @@ forward: tree $(RELEASES:%=$(O)/%/Makefile) $(if $(call selected,drmaa-python),$
 else
 forward:
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; $(RECORD) commit make --no-print-directory $(flags) \
-		$(filter-out SINCE=%,$(MAKEOVERRIDES)) COMMIT= O=build TREE='$(abspath $(TREE))' check-full; rc=$$?; \
+		$(MAKEOVERRIDES) SINCE= COMMIT= O=build TREE='$(abspath $(TREE))' check-full; rc=$$?; \
 		scripts/give-back $(O); exit $$rc
 endif
 

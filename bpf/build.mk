@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/loaders/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,deadlines exited file_writes open_sockets remapped task_state tcp_connections)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes open_sockets remapped task_state tcp_connections)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
@@ -57,6 +57,9 @@ $(call bpf_obj,bpf/migrate/open_sockets.bpf.c)
 
 # Reports the remaining time of the system calls that a dump interrupts.
 $(call bpf_obj,bpf/migrate/deadlines.bpf.c)
+
+# Iterator that counts the Linux AIO requests in flight.
+$(call bpf_obj,bpf/migrate/aio_requests.bpf.c)
 
 # Reports the ranges that an application writes to its files.
 $(call bpf_obj,bpf/migrate/file_writes.bpf.c)

@@ -17,6 +17,7 @@
 #include "ckpt/memory/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
+#include "ckpt/task/aio.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/dirs.h"
@@ -145,6 +146,7 @@ int ckpt_dump(struct ckpt_job *j)
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
 	tracker_prepare_criu(j->flags_reader);
+	aio_use_counter(j->aio_counter);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
 	if (j->fastpath)
@@ -158,7 +160,8 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: tell_tracker(j, TRACKER_FROZEN);
+	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
+	err = err ?: tell_tracker(j, TRACKER_FROZEN);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
@@ -183,7 +186,10 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 
 	if (memory) {
 		_free_ pid_t *running = list_dumped_pids(j);
+		char counter[16];
 
+		snprintf(counter, sizeof(counter), "%u", j->aio_counter);
+		setenv(AIO_COUNTER_ENV, counter, 1);
 		find_watched(j, running);
 		spaces_join(j->root, false);
 		ckpt_events_before_round();

@@ -61,6 +61,7 @@ struct ckpt_job {
 	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see memory/tracker.h */
 	int memory;
 	unsigned int flags_reader; /* dump: for tracker_prepare_criu() */
+	unsigned int aio_counter;  /* dump, pre-copy: for aio_use_counter() */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */

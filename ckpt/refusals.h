@@ -58,7 +58,8 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/net/interface.h
  *   ^PATH          the executable of a process: {}
  *   ~NAME          a user who must have the same UID: {"uid"}
- *   !SYSCTL        a limit of the kernel: {"least"}
+ *   !SYSCTL        a limit of the kernel: {"least"}; "besides" names the sysctl that counts its present use,
+ *                  and "smallest_ring" is the number of requests of the smallest Linux AIO context
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_files(const pid_t *pids, char *const *data);

@@ -554,6 +554,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	check_ipc(&c);
 	check_process_tree(&c);
 	check_tasks(&c);
+	check_aio_polls(&c);
 	check_links(&c);
 	check_reopening(&c);
 	if (notes)

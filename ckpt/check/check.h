@@ -43,6 +43,10 @@ void check_reopening(struct check *c);
 void needs_kernel(json_t *list, const pid_t *pids);
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy);
 
+/* check_aio.c. needs_aio_rings() adds to a ckpt_files() list. */
+void check_aio_polls(struct check *c);
+void needs_aio_rings(json_t *list, const pid_t *pids);
+
 /* check_family.c */
 void check_process_tree(struct check *c);
 

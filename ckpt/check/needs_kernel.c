@@ -182,6 +182,7 @@ void needs_kernel(json_t *list, const pid_t *pids)
 	struct kernel_needs k = {.list = list};
 
 	fds_each(pids, add_fd, &k);
+	needs_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
 		long mappings = count_lines(*pids, "maps", ""), pid = fds_inner_pid(*pids);
 		long huge_kib =

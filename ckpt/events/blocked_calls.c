@@ -5,7 +5,8 @@
  *
  * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
  *   block and makes them fail with EINTR.
- * - epoll_wait(), semop(), sigtimedwait() and socket calls with a timeout fail with EINTR after any stop.
+ * - epoll_wait(), io_getevents(), semop(), sigtimedwait() and socket calls with a timeout fail with EINTR after
+ *   any stop.
  * - CRIU rewinds all other calls to their syscall instruction. A signal that arrives during the freeze then
  *   runs its handler without interrupting the call, and pause() never returns.
  *

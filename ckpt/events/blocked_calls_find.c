@@ -106,6 +106,8 @@ unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *re
 	case SYS_epoll_pwait2:
 	case SYS_semtimedop:
 		return &REG_ARG4(regs);
+	case SYS_io_getevents:
+		return &REG_ARG5(regs);
 	case SYS_rt_sigtimedwait:
 		return &REG_ARG3(regs);
 	default:
@@ -129,7 +131,7 @@ static bool can_repeat(int number)
 
 static bool is_libc(const char *path)
 {
-	return strstr(path, "/libc.so") || strstr(path, "/ld-musl-");
+	return strstr(path, "/libc.so") || strstr(path, "/ld-musl-") || strstr(path, "/libaio.so");
 }
 
 /*

@@ -354,13 +354,6 @@ uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
 	return bytes;
 }
 
-void private_distrust(void)
-{
-	each_tracked(p)
-		each_range(r, &p->ranges)
-			protect_pages(p, r, 0);
-}
-
 void private_send(enum tracker_stage stage, bool keep)
 {
 	each_tracked(p) {

@@ -2,14 +2,16 @@
 /*
  * Waits for the system calls in progress that change memory without a page fault. Direct I/O and
  * process_vm_writev() pin a page first and write to it later, when it may be protected again. The kernel also
- * announces fork() and MADV_REMOVE before it has carried them out.
+ * announces fork() and MADV_REMOVE before it has carried them out. A Linux AIO request outlasts its call.
  */
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
-#include "ckpt/memory/tracker_int.h"
+#include "ckpt/memory/pause.h"
+#include "ckpt/memory/settle.h"
+#include "ckpt/task/aio.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -17,9 +19,13 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/kernel/running_fds.h"
 
-#define LIMIT_MS   2000
-#define USER_TICKS 2
-#define STEP_MS	   1
+#define LIMIT_MS    2000
+#define USER_TICKS  2
+#define STEP_MS	    1
+#define AIO_WAIT_MS 50
+#define AIO_STEP_US 250
+
+/* ---- system calls ---- */
 
 struct busy_thread {
 	pid_t pid, tid;
@@ -172,15 +178,27 @@ bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms))
 	return !n;
 }
 
-bool settle_is_impossible(const pid_t *pids)
-{
-	for (; *pids; pids++) {
-		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
-		struct procfs_map map;
+/* ---- Linux AIO ---- */
 
-		while (procfs_next_map(&maps, &map))
-			if (strcmp(map.path, "/[aio] (deleted)") == 0)
-				return true;
+static bool await_requests(const struct paused *process, int *fds, int n)
+{
+	char error[CKPT_ERROR_MAX];
+
+	return aio_await_idle(process->pid, error) == 0;
+}
+
+/* Requests complete in any order, so only an empty queue proves that the old ones have. */
+bool settle_aio(const pid_t *pids, enum aio_patience patience)
+{
+	const int64_t limit = monotonic_ms() + (patience == AIO_LOOK ? 0 : AIO_WAIT_MS);
+
+	while (pids && *pids) {
+		if (aio_is_idle(*pids))
+			pids++;
+		else if (monotonic_ms() < limit)
+			usleep(AIO_STEP_US);
+		else if (patience != AIO_PAUSE || !pause_process(*pids++, await_requests, NULL, 0))
+			return false;
 	}
-	return false;
+	return true;
 }

@@ -380,12 +380,6 @@ uint64_t shared_compared_bytes(void)
 	return compared;
 }
 
-void shared_distrust(void)
-{
-	each_segment(s)
-		mark_all(s);
-}
-
 void shared_send(bool keep)
 {
 	each_segment(s)

@@ -9,7 +9,6 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-#include "ckpt/events/events.h"
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
@@ -31,7 +30,6 @@ struct reply {
 
 static struct tracker_hooks hooks;
 static int interrupter = -1; /* ends the current round when it becomes readable */
-static bool async_io;	     /* a write may arrive at any time after its page was protected */
 
 static uint64_t status_bytes(pid_t pid, const char *key)
 {
@@ -105,7 +103,6 @@ void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const 
 	for_sender.progress = hooks.progress;
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	ckpt_events_before_round(); /* inject.c continues the calls that it interrupts */
 	segment_use_ipc_of(ipc_init);
 	private_start(flags_reader);
 	sender_start(stream, &for_sender);
@@ -131,8 +128,8 @@ static void running_round(enum tracker_stage stage)
 	marked = collect(stage);
 	sender_begin(marked + shared_compared_bytes());
 	pids = must(hooks.pids());
-	async_io = async_io || settle_is_impossible(pids);
-	settled = !interrupted(0) && settle_calls(pids, interrupted);
+	settled = !interrupted(0) && settle_calls(pids, interrupted) &&
+		  settle_aio(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
 	private_send(stage, !settled);
 	shared_send(!settled);
 	if (!interrupted(0))
@@ -160,8 +157,7 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 	pids = must(hooks.pids());
 	resident_bytes(pids, &anonymous, &shared);
 	round->untracked = excess(anonymous, private_bytes()) + excess(shared, shared_bytes());
-	round->untracked +=
-		(async_io ? private_bytes() + shared_bytes() : shared_compared_bytes()) / COMPARE_SPEEDUP;
+	round->untracked += shared_compared_bytes() / COMPARE_SPEEDUP;
 	return result(error);
 }
 
@@ -224,10 +220,6 @@ static void write_plan(const char *images)
 static void last_round(void)
 {
 	sender_begin(collect(STAGE_FROZEN));
-	if (async_io) {
-		private_distrust();
-		shared_distrust();
-	}
 	private_send(STAGE_FROZEN, false);
 	shared_send(false);
 	sender_signal(MEMORY_URGENT); /* flushes the stream */

@@ -8,6 +8,7 @@
 #define SSI_CKPT_MEMORY_TRACKER_INT_H
 
 #include "ckpt/memory/plan.h"
+#include "ckpt/memory/settle.h"
 #include "ckpt/memory/tracker.h"
 
 enum tracker_stage {
@@ -20,23 +21,16 @@ enum tracker_stage {
 /* tracker.c. Returns true for a child of vfork(). */
 bool tracker_borrows_memory(pid_t pid);
 
-/* settle.c. Returns false if some call may still be in progress. */
-bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms));
-/* Returns true if a process uses asynchronous I/O, whose end cannot be observed. */
-bool settle_is_impossible(const pid_t *pids);
-
 /*
  * private.c and shared.c have the same functions:
  *
  *   collect  finds the mappings and marks their changed pages; returns the marked bytes
- *   distrust marks all pages that the target has
  *   send     sends the marked pages; with `keep`, they stay marked
  *   plan     adds the memory that CRIU need not dump
  *   verify   makes the target compare the memory in the plan
  *   bytes    returns the resident size of the tracked memory
  */
 uint64_t private_collect(const pid_t *pids, enum tracker_stage stage);
-void private_distrust(void);
 void private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
@@ -50,7 +44,6 @@ void private_forget_others(const pid_t *pids);
 uint64_t private_eligible_bytes(pid_t pid, bool may_share);
 
 uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage);
-void shared_distrust(void);
 void shared_send(bool keep);
 void shared_plan(struct plan *plan);
 void shared_verify(void);

@@ -22,15 +22,11 @@
 
 #include "ckpt/fastpath/image.h"
 #include "ckpt/preload/peers.h"
+#include "ckpt/preload/plugin.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 
-#define EXPORTED  __attribute__((visibility("default")))
-#define LOG_ERROR 1
-
-/* CRIU exports these to plugins. */
-int criu_get_image_dir(void) __attribute__((weak));
-void print_on_level(unsigned int level, const char *format, ...) __attribute__((weak, format(printf, 2, 3)));
+#define EXPORTED __attribute__((visibility("default")))
 
 static struct fastpath_image image;
 static pid_t self;	/* the process that is between the two points, or 0 */
@@ -42,11 +38,11 @@ static void check(int err, const char *what, int fd)
 	if (err >= 0)
 		return;
 	if (print_on_level && fd < 0)
-		print_on_level(LOG_ERROR, "Error (netssi): cannot restore the %s: %s\n", what,
+		print_on_level(CRIU_LOG_ERROR, "Error (netssi): cannot restore the %s: %s\n", what,
 			       strerror(-err));
 	else if (print_on_level)
-		print_on_level(LOG_ERROR, "Error (netssi): cannot restore the %s at fd %d: %s\n", what, fd,
-			       strerror(-err));
+		print_on_level(CRIU_LOG_ERROR, "Error (netssi): cannot restore the %s at fd %d: %s\n", what,
+			       fd, strerror(-err));
 	_exit(1);
 }
 

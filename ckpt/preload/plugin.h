@@ -5,6 +5,9 @@
 
 /* Provided by CRIU. Returns the fd of the image directory. */
 int criu_get_image_dir(void) __attribute__((weak));
+/* Provided by CRIU. Writes to its log, where an error must begin with "Error (netssi): ". */
+#define CRIU_LOG_ERROR 1
+void print_on_level(unsigned int level, const char *format, ...) __attribute__((weak, format(printf, 2, 3)));
 
 /* streams.c. Each returns -ENOTSUP for a file that ssi-streams does not relay. */
 int dump_unix(int fd, int id);

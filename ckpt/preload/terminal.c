@@ -29,6 +29,7 @@
 
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/aio_wait.h"
 #include "ckpt/preload/hide.h"
 #include "ckpt/preload/huge_pages.h"
 #include "ckpt/preload/memory.h"
@@ -234,6 +235,8 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 
 	if (fd >= 0 || memory_open_smaps(dir, path, &fd))
 		return fd;
+	if (!aio_wait_before_open(path))
+		return -1;
 	if (strncmp(path, MQUEUE_PREFIX, strlen(MQUEUE_PREFIX)) == 0)
 		return mqueue_open(path, flags);
 	if (dot)

@@ -20,6 +20,7 @@
 #include "userland/lib/loaders/light_skeleton.h"
 
 #include "accept_queue.skel.h"
+#include "aio_requests.lskel.h"
 #include "choose_sock.skel.h"
 #include "claim_hooks.skel.h"
 #include "deadlines.lskel.h"
@@ -111,6 +112,7 @@ int main(void)
 		PROBE(claim_hooks, "warn", "listen() does not wait for the cluster");
 
 	PROBE_LIGHT(task_state, "fail", "applications cannot be migrated or checkpointed");
+	PROBE_LIGHT(aio_requests, "fail", "applications cannot be migrated or checkpointed");
 	PROBE_LIGHT(tcp_connections, "warn", "migrations with many connections are slow");
 	PROBE_LIGHT(open_sockets, "warn", "the freeze of an application with many sockets is longer");
 	PROBE_LIGHT(deadlines, "warn", "timed waits start again after a migration");

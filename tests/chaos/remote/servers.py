@@ -150,6 +150,30 @@ def change_memory():
             time.sleep(0.05 * SLOWDOWN)
 
 
+def submit_requests():
+    """Keep writing, syncing and reading a file with Linux AIO, and exit if a request is lost or wrong."""
+    import ctypes
+    import struct
+    setup, submit, get_events = (206, 209, 208) if os.uname().machine == "x86_64" else (0, 2, 4)
+    call, context, fd = ctypes.CDLL(None).syscall, ctypes.c_ulong(), os.memfd_create("requests")
+    data, event = ctypes.create_string_buffer(8), ctypes.create_string_buffer(32)
+
+    def request(opcode, size):
+        control = ctypes.create_string_buffer(struct.pack("16xHhIQQ24x", opcode, 0, fd, size and ctypes.addressof(data), size))
+        return (call(submit, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(control)))) == 1 and
+                call(get_events, context, 1, 1, event, None) == 1 and struct.unpack("16xq8x", event) == (size,))
+
+    works = call(setup, 1024, ctypes.byref(context)) == 0
+    while works:
+        data.raw = written = os.urandom(8)
+        works = request(1, 8) and request(2, 0)
+        data.raw = bytes(8)
+        works = works and request(0, 8) and data.raw == written
+        time.sleep(0.01 * SLOWDOWN)
+    print("an AIO request failed", flush=True)
+    os._exit(1)
+
+
 def main(role, name):
     _thread.stack_size(256 << 10)
     if role == "back":
@@ -164,6 +188,7 @@ def main(role, name):
         echo_datagrams(("", UDP_PORT))
     elif role == "large":
         spawn(change_memory)
+        spawn(submit_requests)
         listen(("", LARGE_PORT), b"\n", stamp)
     else:
         listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT}[role]), b"\n", stamp)

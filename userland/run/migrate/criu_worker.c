@@ -193,6 +193,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.plain_fds = field_true(order, "plain_fds"),
 		.memory = -1,
 		.flags_reader = (unsigned int)field_int(order, "flags_reader"),
+		.aio_counter = (unsigned int)field_int(order, "aio_counter"),
 		.executed = json_object_get(order, "executed"),
 		.external = json_object_get(order, "external"),
 	};

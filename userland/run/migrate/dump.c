@@ -19,6 +19,7 @@
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/loaders/aio_requests.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/json_fields.h"
@@ -152,6 +153,7 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 			      migration.terms.streams);
 	char parent[16];
 
+	json_object_set_new(o, "aio_counter", json_integer(aio_requests_load()));
 	json_object_set_new(o, "fastpath", json_boolean(ckpt_dump_uses_fastpath()));
 	json_object_set_new(o, "data_stream", json_boolean(migration.terms.data_stream));
 	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));

@@ -11,6 +11,7 @@
 
 #include "ckpt/images/images.h"
 #include "ckpt/memory/memory.h"
+#include "userland/lib/loaders/aio_requests.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -141,6 +142,7 @@ static int start_round(json_t *args)
 	}
 	order = json_pack("{ss ss ss si sb}", "criu", migrate_criu(args) ?: "criu", "dir", path, "base",
 			  migration.dir, "rounds", (int)migration.rounds, "memory", memory);
+	json_object_set_new(order, "aio_counter", json_integer(aio_requests_load()));
 	json_object_set_new(order, "data_stream",
 			    json_boolean(!field_true(args, "keep") && migrate_data_streams()));
 	if (builds) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "move_check.h"
 #include "userland/lib/kernel/values.h"
@@ -23,11 +24,31 @@ static long long read_sysctl(const char *name)
 	return value_read("", -1, "/proc/sys/%s", path);
 }
 
+/* io_setup() makes room for at least four requests for each possible CPU, and a ring must keep its size. */
+static void check_aio_ring_size(json_t *refusals, long long requests)
+{
+	const long long least = 4 * sysconf(_SC_NPROCESSORS_CONF);
+	char reason[160], remedy[128];
+
+	if (!requests || requests >= least)
+		return;
+	snprintf(reason, sizeof(reason),
+		 "a Linux AIO context has room for %lld requests, but the target node's CPUs need at least "
+		 "%lld",
+		 requests, least);
+	snprintf(remedy, sizeof(remedy),
+		 "configure a queue depth of %lld in the program, or choose a node with fewer CPUs", least);
+	move_refuse(refusals, "", remedy, reason);
+}
+
 void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 {
-	long long least = field_int(need, "least"), limit = read_sysctl(name);
+	const char *usage = field_string(need, "besides");
+	long long least = field_int(need, "least") + (usage ? read_sysctl(usage) : 0),
+		  limit = read_sysctl(name);
 	char reason[128], remedy[192];
 
+	check_aio_ring_size(refusals, field_int(need, "smallest_ring"));
 	if (limit < 0 || limit >= least)
 		return;
 	snprintf(reason, sizeof(reason),

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * A thread whose tracer dies would continue with changed registers. The work is therefore done by a child, which
+ * a cancelled migration does not kill. See pause.h.
+ */
+#include "ckpt/memory/pause.h"
+
+#include <errno.h>
+#include <linux/oom.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+
+#include "ckpt/events/events.h"
+#include "ckpt/events/tracee.h"
+#include "ckpt/processes.h"
+#include "ckpt/task/remote.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/grow.h"
+
+#define STOP_LIMIT_S  1 /* for a thread in uninterruptible sleep; the others are stopped meanwhile */
+#define SEIZE_STEP_US 1000
+
+/* ---- stopping the threads ---- */
+
+static volatile sig_atomic_t is_late;
+
+/* Returns false if the thread has exited, belongs to a stopped process, or takes too long. */
+static bool await_stop(pid_t tid)
+{
+	int status;
+
+	while (waitpid(tid, &status, __WALL | (is_late ? WNOHANG : 0)) == tid && WIFSTOPPED(status)) {
+		if (status >> 16 == PTRACE_EVENT_STOP)
+			return WSTOPSIG(status) == SIGTRAP;
+		/* The signal is delivered, and the thread stops before it runs the handler. */
+		trace(PTRACE_INTERRUPT, tid, 0, 0);
+		trace(PTRACE_CONT, tid, 0, WSTOPSIG(status));
+	}
+	return false;
+}
+
+static bool is_seized(const struct paused *all, pid_t tid)
+{
+	for (size_t i = 0; i < all->n; i++)
+		if (all->tid[i] == tid)
+			return true;
+	return false;
+}
+
+/* The tracker and the data sender may both want to stop a process. Its first thread decides which of them waits. */
+static bool seize(const struct paused *all, pid_t tid)
+{
+	while (trace(PTRACE_SEIZE, tid, 0, REMOTE_OPTIONS) < 0) {
+		if (errno != EPERM || all->n || is_late)
+			return false;
+		usleep(SEIZE_STEP_US);
+	}
+	return true;
+}
+
+static bool interrupt_new(struct paused *all)
+{
+	proc_each_thread(e, all->pid) {
+		const pid_t tid = e.number;
+
+		if (is_seized(all, tid))
+			continue;
+		if (!seize(all, tid)) {
+			if (errno == ESRCH)
+				continue;
+			return false;
+		}
+		all->tid = grow(all->tid, &all->size, all->n * sizeof(tid), sizeof(tid));
+		all->tid[all->n++] = tid;
+		trace(PTRACE_INTERRUPT, tid, 0, 0);
+	}
+	return all->n;
+}
+
+static void on_alarm(int sig)
+{
+	is_late = true;
+	alarm(STOP_LIMIT_S); /* the signal may have come just before waitpid() */
+}
+
+static bool stop_all(struct paused *all)
+{
+	bool stopped = true;
+	size_t known;
+
+	sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
+	alarm(STOP_LIMIT_S);
+	do {
+		known = all->n;
+		stopped = interrupt_new(all);
+		for (size_t i = known; i < all->n; i++)
+			stopped &= await_stop(all->tid[i]);
+	} while (stopped && all->n > known);
+	alarm(0);
+	return stopped;
+}
+
+static void resume_all(const struct paused *all)
+{
+	for (size_t i = 0; i < all->n; i++) {
+		blocked_call_resume(all->tid[i]);
+		trace(PTRACE_DETACH, all->tid[i], 0, 0);
+	}
+}
+
+/* ---- the child ---- */
+
+/* Pre-copy can fill the node's memory, and a shutdown sends SIGTERM to every process. */
+static void avoid_being_killed(void)
+{
+	sigset_t blocked;
+
+	sigfillset(&blocked);
+	sigdelset(&blocked, SIGALRM);
+	sigprocmask(SIG_SETMASK, &blocked, NULL);
+	setsid();
+	value_write(OOM_SCORE_ADJ_MIN, "/proc/self/oom_score_adj");
+}
+
+static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_work_fn *work, int *fds, int n)
+{
+	struct paused all = {pid};
+	bool done;
+
+	avoid_being_killed();
+	prctl(PR_SET_NAME, "ssi-inject");
+	/* The caller's streams and userfaultfds must close when the caller is killed. */
+	parent = dup2(parent, 3);
+	close_range(4, ~0U, 0);
+	sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
+	done = stop_all(&all) && work(&all, fds, n);
+	resume_all(&all);
+	_exit(!done || fdpass_send(parent, "", 1, fds, n, 0) < 0);
+}
+
+bool pause_process(pid_t pid, pause_work_fn *work, int *fds, int n)
+{
+	pid_t child;
+	int ends[2];
+	bool done;
+
+	if (procfs_stat(pid).state == 'T' || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+		return false;
+	ckpt_events_before_round(); /* for the deadlines of the calls that the stop interrupts */
+	child = fork();
+	if (child == 0)
+		run_child(pid, ends[1], work, fds, n);
+	close(ends[1]);
+	done = fdpass_recv(ends[0], &(char){0}, 1, fds, n, 0) == 1;
+	close(ends[0]);
+	if (child > 0)
+		waitpid(child, NULL, 0);
+	return done;
+}

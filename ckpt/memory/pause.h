@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Stops all threads of a running process for a moment. Their blocked calls continue afterwards, as after a dump. */
+#ifndef SSI_CKPT_MEMORY_PAUSE_H
+#define SSI_CKPT_MEMORY_PAUSE_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+struct paused {
+	pid_t pid;
+	pid_t *tid;
+	size_t n, size;
+};
+
+/*
+ * Calls `work` in a child that is the tracer of the stopped threads. If it returns true, the caller gets the `n`
+ * descriptors that it has put into `fds`. Returns false otherwise, or if the process could not be stopped.
+ */
+typedef bool pause_work_fn(const struct paused *process, int *fds, int n);
+bool pause_process(pid_t pid, pause_work_fn *work, int *fds, int n);
+
+#endif

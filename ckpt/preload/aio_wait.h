@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_CKPT_PRELOAD_AIO_WAIT_H
+#define SSI_CKPT_PRELOAD_AIO_WAIT_H
+
+#include <stdbool.h>
+
+/* Call before CRIU opens a file. Returns false, with errno set, if the pre-dump must fail. */
+bool aio_wait_before_open(const char *path);
+
+#endif

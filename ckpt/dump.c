@@ -10,6 +10,7 @@
 #include "ckpt/external/unix_unaccepted.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
@@ -75,10 +76,13 @@ static int hide_connections(struct ckpt_job *j)
 
 static int pack_data(struct ckpt_job *j)
 {
+	int err;
+
 	if (j->data_stream)
 		return ckpt_data_mark_streamed(j->dir, j->error);
-	return j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
-			 : ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
+	err = j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
+			: ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
+	return err ?: data_links_save(j->dir, migrated_dirs(j), j->error);
 }
 
 static int pack_directories(struct ckpt_job *j)

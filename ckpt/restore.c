@@ -14,6 +14,7 @@
 #include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/fastpath/fastpath.h"
@@ -88,7 +89,7 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 	if (!ckpt_data_is_streamed(j->dir))
 		err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
 				: ckpt_data_unpack(j->dir, j->data, j->error);
-	err = err ?: j->reached(j, CKPT_UNPACKED);
+	err = err ?: data_links_restore(j->dir, j->data, j->error) ?: j->reached(j, CKPT_UNPACKED);
 	if (err)
 		return err;
 	*syncs = fork();

@@ -1,19 +1,25 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Reports the ranges of regular files that the system calls of one cgroup change. A range is reported when the
- * call returns, so a reader that has the report also finds the new content. The page cache has tracepoints too,
- * but they miss O_DIRECT, tmpfs, punched holes and every write to a page that is already dirty.
+ * call returns, so a reader that has the report also finds the new content. AIO writes are the exception; they
+ * are reported in advance, because the program may reuse their control blocks before io_submit() returns.
+ *
+ * The page cache's tracepoints miss O_DIRECT, tmpfs, punched holes and every write to a page that is already
+ * dirty. They serve only for shared mappings of files that the reader keeps writing back.
  */
+#include <linux/aio_abi.h>
 #include <linux/bpf.h>
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 
 #include "file_writes.h"
 
-#define LEVELS	  32 /* MAX_PID_NS_LEVEL */
-#define THREADS	  32768
-#define PROCESSES 4096
-#define RING_SIZE (2 << 20)
+#define LEVELS	     32 /* MAX_PID_NS_LEVEL */
+#define THREADS	     32768
+#define PROCESSES    4096
+#define LENGTHS	     4096
+#define MAPPED_FILES 4096
+#define RING_SIZE    (4 << 20)
 
 /* These values are the same on x86-64 and arm64. */
 #define S_IFMT		 0170000
@@ -25,9 +31,15 @@
 #define MAP_SHARED	 1
 #define MAP_ANONYMOUS	 0x20
 #define VM_SHARED	 8
-#define IOC_IN		 (1U << 30)
 #define FALLOC_KEEP_SIZE 0x01
 #define FALLOC_ZEROES	 0x12 /* FALLOC_FL_PUNCH_HOLE and FALLOC_FL_ZERO_RANGE */
+
+#define IOVECS_MAX 1024
+/* The type and number of the ioctls that exchange the blocks of two files. */
+#define EXT4_MOVE_EXTENTS  0x660f
+#define XFS_SWAP_EXTENTS   0x586d
+#define XFS_EXCHANGE_RANGE 0x5881
+#define XFS_COMMIT_RANGE   0x5883
 
 #define X86_CS_32     0x23
 #define X86_X32_CALL  0x40000000
@@ -50,6 +62,16 @@ struct inode {
 	struct super_block *i_sb;
 	unsigned short i_mode;
 	unsigned long i_ino;
+	long long i_size;
+};
+struct address_space {
+	struct inode *host;
+};
+struct folio {
+	unsigned long index, _flags_1;
+};
+struct folio___6_1 {
+	unsigned char _folio_order;
 };
 struct file {
 	unsigned int f_mode, f_flags;
@@ -88,9 +110,20 @@ struct vm_area_struct {
 
 #pragma clang attribute pop
 
+enum pageflags { PG_head };
+
 /* A regular file that is open for writing. `inode` is its file_key(), or 0 for any other fd. */
 struct target {
-	__u64 inode, position, append;
+	__u64 inode, position, size;
+	__u32 append;
+	__u32 truncation; /* see struct file_write */
+};
+
+/* A call in progress. Another thread can close the fd or move its position meanwhile. */
+struct start {
+	struct target target;
+	__u64 truncations_ended;
+	__u64 incomplete; /* io_submit(): a write was not reported */
 };
 
 struct call {
@@ -120,14 +153,34 @@ struct {
 	__type(value, __u8);
 } traced SEC(".maps");
 
-/* The file of each thread's call at its start. Another thread can close the fd or move its position. */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, THREADS);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, __u32);
-	__type(value, struct target);
+	__type(value, struct start);
 } started SEC(".maps");
+
+/*
+ * truncate() has only a path, which cannot be resolved here. But it leaves the file with a known size, which the
+ * next call on that file finds. This map has a number for each such size, which every truncation changes.
+ */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, LENGTHS);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, __u64);
+	__type(value, __u32);
+} lengths SEC(".maps");
+
+/* The file_key() of each file whose pages are reported when they become dirty. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, MAPPED_FILES);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, __u64);
+	__type(value, __u8);
+} mapped SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
@@ -139,13 +192,28 @@ static __always_inline void doubt(struct file_writes_state *s, enum file_doubt w
 	__sync_fetch_and_add(&s->doubts[what], 1);
 }
 
-static __always_inline void report(struct file_writes_state *s, __u64 inode, enum file_write_kind kind,
-				   __u64 from, __u64 to)
+static __always_inline long put(struct file_write *w)
 {
-	struct file_write w = {inode, from, to, kind};
+	return bpf_ringbuf_output(&writes, w, sizeof(*w), BPF_RB_NO_WAKEUP);
+}
 
-	if (inode && bpf_ringbuf_output(&writes, &w, sizeof(w), BPF_RB_NO_WAKEUP))
+static __always_inline void report(struct file_writes_state *s, const struct target *t,
+				   enum file_write_kind kind, __u64 from, __u64 to)
+{
+	if (t->inode && put(&(struct file_write){t->inode, from, to, kind, .truncation = t->truncation}))
 		doubt(s, FILE_DOUBT_LOST);
+}
+
+static __always_inline struct file_writes_state *get_state(void)
+{
+	const __u32 zero = 0;
+
+	return bpf_map_lookup_elem(&state, &zero);
+}
+
+static __always_inline __u64 key_of(struct inode *inode)
+{
+	return file_key(BPF_CORE_READ(inode, i_sb, s_dev), BPF_CORE_READ(inode, i_ino));
 }
 
 /* ---- the call and its file ---- */
@@ -153,7 +221,7 @@ static __always_inline void report(struct file_writes_state *s, __u64 inode, enu
 static __always_inline enum file_call kind_of(struct file_writes_state *s, __u64 number, int is_32_bit)
 {
 	if (is_32_bit)
-		return FILE_CALL_ASYNC; /* its calls have other numbers */
+		return FILE_CALL_OPAQUE; /* its calls have other numbers */
 	barrier_var(number);
 	return number < FILE_CALLS ? s->calls[number] : FILE_CALL_NONE;
 }
@@ -184,15 +252,11 @@ static __always_inline void read_arm64(struct file_writes_state *s, struct pt_re
 	c->arg[0] = BPF_CORE_READ(regs, orig_x0);
 }
 
-/* Returns NULL unless the current task is in the cgroup and its call can change a file. */
+/* Returns NULL unless the call can change a file. */
 static __always_inline struct file_writes_state *read_call(void *regs, struct call *c)
 {
-	struct file_writes_state *s;
-	const __u32 zero = 0;
+	struct file_writes_state *s = get_state();
 
-	if (bpf_current_task_under_cgroup(&cgroup, 0) != 1)
-		return NULL;
-	s = bpf_map_lookup_elem(&state, &zero);
 	if (!s)
 		return NULL;
 	if (bpf_core_field_exists(struct pt_regs___x86, orig_ax))
@@ -202,20 +266,36 @@ static __always_inline struct file_writes_state *read_call(void *regs, struct ca
 	return c->kind ? s : NULL;
 }
 
-static __always_inline struct target target_at(__u32 fd)
+static __always_inline int is_application(void)
+{
+	return bpf_current_task_under_cgroup(&cgroup, 0) == 1;
+}
+
+/* `mode` has the FMODE bits that the file must have. */
+static __always_inline struct target file_at(__u32 fd, unsigned int mode)
 {
 	struct task_struct *task = (void *)bpf_get_current_task();
 	struct fdtable *table = BPF_CORE_READ(task, files, fdt);
 	struct file *file = NULL;
+	const __u32 *truncation;
+	struct inode *inode;
+	__u64 size;
 
 	if (fd < BPF_CORE_READ(table, max_fds))
 		bpf_probe_read_kernel(&file, sizeof(file), BPF_CORE_READ(table, fd) + fd);
-	if (!file || (BPF_CORE_READ(file, f_inode, i_mode) & S_IFMT) != S_IFREG ||
-	    !(BPF_CORE_READ(file, f_mode) & FMODE_WRITE))
+	inode = file ? BPF_CORE_READ(file, f_inode) : NULL;
+	if (!inode || (BPF_CORE_READ(inode, i_mode) & S_IFMT) != S_IFREG ||
+	    (BPF_CORE_READ(file, f_mode) & mode) != mode)
 		return (struct target){};
-	return (struct target){file_key(BPF_CORE_READ(file, f_inode, i_sb, s_dev),
-					BPF_CORE_READ(file, f_inode, i_ino)),
-			       BPF_CORE_READ(file, f_pos), BPF_CORE_READ(file, f_flags) & O_APPEND};
+	size = BPF_CORE_READ(inode, i_size);
+	truncation = bpf_map_lookup_elem(&lengths, &size);
+	return (struct target){key_of(inode), BPF_CORE_READ(file, f_pos), size,
+			       BPF_CORE_READ(file, f_flags) & O_APPEND, truncation ? *truncation : 0};
+}
+
+static __always_inline struct target target_at(__u32 fd)
+{
+	return file_at(fd, FMODE_WRITE);
 }
 
 static __always_inline struct target target_of(const struct call *c)
@@ -238,27 +318,112 @@ static __always_inline struct target target_of(const struct call *c)
 	}
 }
 
-/* ---- the start of a call ---- */
+/* ---- processes ---- */
 
-static __always_inline void note_process(const struct file_writes_state *s)
+/* Returns the PID that fanotify reports to the reader, or 0. */
+static __always_inline __u32 pid_for_reader(const struct file_writes_state *s, struct pid *pid)
 {
-	struct task_struct *task = (void *)bpf_get_current_task();
-	struct pid *pid = BPF_CORE_READ(task, group_leader, thread_pid);
 	const unsigned int level = BPF_CORE_READ(pid, level);
-	const __u8 yes = 1;
 
 	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
 		struct upid *seen = (void *)pid + bpf_core_field_offset(struct pid, numbers) +
 				    i * bpf_core_type_size(struct upid);
-		__u32 nr;
 
-		if (BPF_CORE_READ(seen, ns, ns.inum) != s->reader)
-			continue;
-		nr = BPF_CORE_READ(seen, nr);
-		if (!bpf_map_lookup_elem(&traced, &nr))
-			bpf_map_update_elem(&traced, &nr, &yes, BPF_ANY);
-		break;
+		if (BPF_CORE_READ(seen, ns, ns.inum) == s->reader)
+			return BPF_CORE_READ(seen, nr);
 	}
+	return 0;
+}
+
+static __always_inline void note_process(const struct file_writes_state *s)
+{
+	struct task_struct *task = (void *)bpf_get_current_task();
+	const __u32 pid = pid_for_reader(s, BPF_CORE_READ(task, group_leader, thread_pid));
+	const __u8 yes = 1;
+
+	if (pid && !bpf_map_lookup_elem(&traced, &pid))
+		bpf_map_update_elem(&traced, &pid, &yes, BPF_ANY);
+}
+
+/* An exited process stays in `traced`, because its events may be unread. The next owner of its PID must not. */
+SEC("raw_tp/sched_process_fork")
+int pid_is_reused(struct bpf_raw_tracepoint_args *ctx)
+{
+	const struct file_writes_state *s = get_state();
+	struct task_struct *child = (void *)ctx->args[1];
+	const __u32 pid = s ? pid_for_reader(s, BPF_CORE_READ(child, thread_pid)) : 0;
+
+	bpf_map_delete_elem(&traced, &pid);
+	return 0;
+}
+
+/* ---- Linux AIO ---- */
+
+struct submission {
+	__u64 requests; /* the address of the program's array of pointers */
+	__u64 iovecs, bytes;
+	__u64 incomplete;
+};
+
+static long add_iovec(__u32 index, struct submission *all)
+{
+	__u64 iovec[2];
+
+	if (bpf_probe_read_user(iovec, sizeof(iovec), (void *)all->iovecs + index * sizeof(iovec)))
+		return all->incomplete = 1;
+	all->bytes += iovec[1];
+	return 0;
+}
+
+static long report_request(__u32 index, struct submission *all)
+{
+	struct file_write w = {.submitter = bpf_get_current_pid_tgid()};
+	struct iocb request;
+	struct target t;
+	void *address;
+
+	if (bpf_probe_read_user(&address, sizeof(address), (void **)all->requests + index) ||
+	    bpf_probe_read_user(&request, sizeof(request), address))
+		return all->incomplete = 1;
+	if (request.aio_lio_opcode != IOCB_CMD_PWRITE && request.aio_lio_opcode != IOCB_CMD_PWRITEV)
+		return 0;
+	t = target_at(request.aio_fildes);
+	if (!t.inode)
+		return 0;
+	all->iovecs = request.aio_buf;
+	all->bytes = request.aio_lio_opcode == IOCB_CMD_PWRITE ? request.aio_nbytes : 0;
+	if (request.aio_lio_opcode == IOCB_CMD_PWRITEV && request.aio_nbytes <= IOVECS_MAX)
+		bpf_loop(request.aio_nbytes, add_iovec, all, 0);
+	w.inode = t.inode;
+	w.truncation = t.truncation;
+	w.from = request.aio_offset;
+	w.to = w.from + all->bytes;
+	w.kind = FILE_WRITE_RANGE;
+	/* Appending writes start at the present end or later, and can complete in any order. */
+	if (t.append || request.aio_rw_flags & RWF_APPEND) {
+		w.from = t.append && request.aio_rw_flags & RWF_NOAPPEND && w.from < t.size ? w.from : t.size;
+		w.to = FILE_WRITE_END;
+	}
+	all->incomplete |= put(&w) != 0;
+	return 0;
+}
+
+/* Returns 1 if a write may be missing from the reports. */
+static __always_inline __u64 report_submission(const struct call *c)
+{
+	struct submission all = {.requests = c->arg[2]};
+
+	return (c->arg[1] >> 32 || bpf_loop(c->arg[1], report_request, &all, 0) < 0) | all.incomplete;
+}
+
+/* ---- the start of a call ---- */
+
+/* Returns false if the map is full. */
+static __always_inline int note_length(struct file_writes_state *s, __u64 length)
+{
+	const __u32 number = s->truncations_begun + s->truncations_ended;
+
+	return bpf_map_update_elem(&lengths, &length, &number, BPF_ANY) == 0;
 }
 
 static long note_private_end(struct task_struct *task, struct vm_area_struct *vma, __u64 *end)
@@ -280,17 +445,23 @@ int call_starts(struct bpf_raw_tracepoint_args *ctx)
 {
 	const __u32 thread = bpf_get_current_pid_tgid();
 	struct call c = {};
-	struct file_writes_state *s = read_call((void *)ctx->args[0], &c);
-	struct target t;
+	struct file_writes_state *s = is_application() ? read_call((void *)ctx->args[0], &c) : NULL;
+	struct start start = {};
 
 	if (!s)
 		return 0;
-	if (c.kind == FILE_CALL_ASYNC)
+	if (c.kind == FILE_CALL_OPAQUE)
 		doubt(s, FILE_DOUBT_BLIND);
 	note_process(s);
-	t = target_of(&c);
-	if (t.inode)
-		bpf_map_update_elem(&started, &thread, &t, BPF_ANY);
+	start.truncations_ended = s->truncations_ended;
+	start.target = target_of(&c);
+	if (c.kind == FILE_CALL_SUBMIT)
+		start.incomplete = report_submission(&c);
+	if ((start.target.inode || c.kind == FILE_CALL_SUBMIT || c.kind == FILE_CALL_TRUNCATE) &&
+	    bpf_map_update_elem(&started, &thread, &start, BPF_ANY) == 0 && c.kind == FILE_CALL_TRUNCATE) {
+		__sync_fetch_and_add(&s->truncations_begun, 1);
+		note_length(s, c.arg[1]);
+	}
 	if (c.kind == FILE_CALL_MPROTECT && c.arg[2] & PROT_WRITE && !is_private(c.arg[0], c.arg[1]))
 		doubt(s, FILE_DOUBT_UNPROTECTED);
 	return 0;
@@ -301,71 +472,89 @@ int call_starts(struct bpf_raw_tracepoint_args *ctx)
 static __always_inline void report_at_position(struct file_writes_state *s, const struct target *before,
 					       const struct target *after, __u64 bytes)
 {
-	__u64 from = before->position, to = before->position + bytes;
-
-	if (after->position < to) /* another thread has moved the position back */
-		report(s, after->inode, FILE_WRITE_ANYWHERE, 0, 0);
+	if (after->position < before->position + bytes) /* another thread has moved the position back */
+		report(s, before, FILE_WRITE_ANYWHERE, 0, 0);
 	else
-		report(s, after->inode, FILE_WRITE_RANGE, from, after->position);
+		report(s, before, FILE_WRITE_RANGE, before->position, after->position);
 }
 
-static __always_inline void report_fallocate(struct file_writes_state *s, __u64 inode, const struct call *c)
+static __always_inline void report_fallocate(struct file_writes_state *s, const struct target *t,
+					     const struct call *c)
 {
 	const __u32 mode = c->arg[1] & ~FALLOC_KEEP_SIZE;
 
 	if (!mode)
-		report(s, inode, FILE_WRITE_RANGE, 0, 0);
+		report(s, t, FILE_WRITE_RANGE, 0, 0);
 	else
-		report(s, inode, FILE_WRITE_RANGE, c->arg[2],
+		report(s, t, FILE_WRITE_RANGE, c->arg[2],
 		       mode & ~FALLOC_ZEROES ? FILE_WRITE_END : c->arg[2] + c->arg[3]);
 }
 
-static __always_inline void report_change(struct file_writes_state *s, const struct call *c,
-					  const struct target *before, const struct target *after,
-					  long result)
+/* A call that has extended a file during a truncate() may have hidden the size that the latter left. */
+static __always_inline int may_hide_truncation(const struct file_writes_state *s, const struct call *c,
+					       const struct start *start, const struct target *after,
+					       long bytes)
 {
-	if (result < 0 || before->inode != after->inode || (c->kind == FILE_CALL_SPLICE && c->arg[3])) {
-		report(s, before->inode, FILE_WRITE_ANYWHERE, 0, 0);
-		report(s, after->inode, FILE_WRITE_ANYWHERE, 0, 0);
+	const int is_positioned = c->kind == FILE_CALL_PWRITE && (__s64)c->arg[3] >= 0;
+	const __u64 end = is_positioned ? c->arg[3] + bytes : after->position;
+
+	if (s->truncations_begun == start->truncations_ended)
+		return 0;
+	return (c->kind != FILE_CALL_WRITE && c->kind != FILE_CALL_PWRITE) ||
+	       after->size != start->target.size || end >= after->size;
+}
+
+static __always_inline void report_change(struct file_writes_state *s, const struct call *c,
+					  const struct start *start, const struct target *after, long result)
+{
+	const struct target *before = &start->target;
+
+	if (result < 0 || before->inode != after->inode || (c->kind == FILE_CALL_SPLICE && c->arg[3]) ||
+	    may_hide_truncation(s, c, start, after, result)) {
+		report(s, before, FILE_WRITE_ANYWHERE, 0, 0);
+		report(s, after, FILE_WRITE_ANYWHERE, 0, 0);
 	} else if (c->kind == FILE_CALL_FALLOCATE) {
-		report_fallocate(s, after->inode, c);
+		report_fallocate(s, before, c);
 	} else if (c->kind == FILE_CALL_FTRUNCATE) {
-		report(s, after->inode, FILE_WRITE_RANGE, c->arg[1], FILE_WRITE_END);
+		report(s, before, FILE_WRITE_RANGE, c->arg[1], FILE_WRITE_END);
 	} else if (c->kind == FILE_CALL_PWRITE && (__s64)c->arg[3] >= 0) {
-		report(s, after->inode, FILE_WRITE_RANGE, c->arg[3], c->arg[3] + result);
+		report(s, before, FILE_WRITE_RANGE, c->arg[3], c->arg[3] + result);
 	} else if (c->kind == FILE_CALL_WRITE && before->append && after->append) {
-		report(s, after->inode, FILE_WRITE_RANGE,
-		       after->position < result ? 0 : after->position - result, after->position);
+		report(s, before, FILE_WRITE_RANGE, after->position < result ? 0 : after->position - result,
+		       after->position);
 	} else {
 		report_at_position(s, before, after, result);
 	}
 }
 
-static __always_inline void file_call_ends(struct file_writes_state *s, const struct call *c, long result)
+static __always_inline int exchanges_blocks(__u16 ioctl)
 {
-	const __u32 thread = bpf_get_current_pid_tgid();
-	const struct target *saved = bpf_map_lookup_elem(&started, &thread);
-	struct target before = {}, after = target_of(c);
+	return ioctl == EXT4_MOVE_EXTENTS || ioctl == XFS_SWAP_EXTENTS || ioctl == XFS_EXCHANGE_RANGE ||
+	       ioctl == XFS_COMMIT_RANGE;
+}
 
-	if (saved) {
-		before = *saved;
-		bpf_map_delete_elem(&started, &thread);
-	}
-	if (!before.inode && !after.inode)
+static __always_inline void file_call_ends(struct file_writes_state *s, const struct call *c,
+					   const struct start *start, long result)
+{
+	const struct target after = target_of(c);
+
+	if (!start->target.inode && !after.inode)
 		return;
 	if (c->kind == FILE_CALL_MMAP) {
 		const int kind = c->arg[2] & PROT_WRITE ? FILE_WRITE_MAPPED : FILE_WRITE_MAPPED_READ_ONLY;
 
-		report(s, before.inode, kind, 0, 0);
-		report(s, after.inode, kind, 0, 0);
+		report(s, &start->target, kind, 0, 0);
+		report(s, &after, kind, 0, 0);
 	} else if (c->kind != FILE_CALL_IOCTL) {
-		report_change(s, c, &before, &after, result);
-	} else if (c->arg[1] & IOC_IN) { /* cloning and exchanging ranges; the latter changes two files */
-		report(s, after.inode, FILE_WRITE_ANYWHERE, 0, 0);
-		doubt(s, FILE_DOUBT_UNNAMED);
+		report_change(s, c, start, &after, result);
+	} else if (c->arg[1] & IOC_IN) { /* it may have cloned or exchanged ranges */
+		report(s, &after, FILE_WRITE_ANYWHERE, 0, 0);
+		if (exchanges_blocks(c->arg[1]))
+			doubt(s, FILE_DOUBT_UNNAMED);
 	}
 }
 
+/* Linux also truncates a file that is opened for reading. */
 static __always_inline void open_ends(struct file_writes_state *s, const struct call *c, long fd)
 {
 	const __u64 flags = c->kind == FILE_CALL_OPEN ? c->arg[1] : c->arg[2];
@@ -373,28 +562,69 @@ static __always_inline void open_ends(struct file_writes_state *s, const struct 
 
 	if (fd < 0 || (c->kind != FILE_CALL_OPEN_OTHER && !(flags & O_TRUNC)))
 		return;
-	t = target_at(fd);
+	t = file_at(fd, c->kind == FILE_CALL_OPEN_OTHER ? FMODE_WRITE : 0);
 	if (c->kind == FILE_CALL_OPEN_OTHER)
-		report(s, t.inode, FILE_WRITE_ANYWHERE, 0, 0);
+		report(s, &t, FILE_WRITE_ANYWHERE, 0, 0);
 	else
-		report(s, t.inode, FILE_WRITE_RANGE, 0, FILE_WRITE_END);
-	/* Linux also truncates a file that is opened for reading. */
-	if (c->kind != FILE_CALL_OPEN_OTHER && !(flags & 3))
+		report(s, &t, FILE_WRITE_RANGE, 0, FILE_WRITE_END);
+}
+
+/* `start` is NULL if the call is older than the tracer. */
+static __always_inline void truncate_ends(struct file_writes_state *s, const struct call *c,
+					  const struct start *start)
+{
+	if (start)
+		__sync_fetch_and_add(&s->truncations_ended, 1);
+	if (!start || !note_length(s, c->arg[1]))
 		doubt(s, FILE_DOUBT_UNNAMED);
+}
+
+static __always_inline void submit_ends(struct file_writes_state *s, const struct start *start)
+{
+	struct file_write w = {.kind = FILE_WRITE_SUBMITTED, .submitter = bpf_get_current_pid_tgid()};
+
+	if (put(&w) || !start || start->incomplete || s->truncations_begun != start->truncations_ended)
+		doubt(s, FILE_DOUBT_SUBMITTED);
+}
+
+/* The mprotect() calls of other programs are not traced, so their mappings always count as writable. */
+static __always_inline void outside_call_ends(struct file_writes_state *s, const struct call *c)
+{
+	struct target t;
+
+	if (c->kind != FILE_CALL_MMAP)
+		return;
+	t = target_of(c);
+	report(s, &t, FILE_WRITE_MAPPED, 0, 0);
 }
 
 SEC("raw_tp/sys_exit")
 int call_ends(struct bpf_raw_tracepoint_args *ctx)
 {
+	const __u32 thread = bpf_get_current_pid_tgid();
 	struct call c = {};
 	struct file_writes_state *s = read_call((void *)ctx->args[0], &c);
 	const long result = ctx->args[1];
+	const struct start *saved;
+	struct start start = {};
 
 	if (!s)
 		return 0;
+	if (!is_application()) {
+		outside_call_ends(s, &c);
+		return 0;
+	}
+	saved = bpf_map_lookup_elem(&started, &thread);
+	if (saved) {
+		start = *saved;
+		bpf_map_delete_elem(&started, &thread);
+	}
 	switch (c.kind) {
 	case FILE_CALL_TRUNCATE:
-		doubt(s, FILE_DOUBT_UNNAMED);
+		truncate_ends(s, &c, saved ? &start : NULL);
+		break;
+	case FILE_CALL_SUBMIT:
+		submit_ends(s, saved ? &start : NULL);
 		break;
 	case FILE_CALL_OPEN:
 	case FILE_CALL_OPENAT:
@@ -402,8 +632,40 @@ int call_ends(struct bpf_raw_tracepoint_args *ctx)
 		open_ends(s, &c, result);
 		break;
 	default:
-		file_call_ends(s, &c, result);
+		file_call_ends(s, &c, &start, result);
 	}
+	return 0;
+}
+
+/* ---- shared mappings ---- */
+
+static __always_inline unsigned int folio_order(struct folio *folio)
+{
+	struct folio___6_1 *older = (void *)folio;
+	unsigned long flags = 0;
+
+	bpf_probe_read_kernel(&flags, sizeof(flags), folio);
+	if (!(flags >> bpf_core_enum_value(enum pageflags, PG_head) & 1))
+		return 0;
+	return bpf_core_field_exists(older->_folio_order) ? BPF_CORE_READ(older, _folio_order)
+							  : BPF_CORE_READ(folio, _flags_1) & 0xff;
+}
+
+/* A clean page is write-protected in every mapping, so the first write to it arrives here. */
+SEC("raw_tp/writeback_dirty_folio")
+int page_becomes_dirty(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct address_space *cache = (void *)ctx->args[1];
+	const struct target t = {key_of(BPF_CORE_READ(cache, host))};
+	struct folio *folio = (void *)ctx->args[0];
+	struct file_writes_state *s = get_state();
+	__u64 first;
+
+	if (!s || !bpf_map_lookup_elem(&mapped, &t.inode))
+		return 0;
+	first = BPF_CORE_READ(folio, index);
+	report(s, &t, FILE_WRITE_RANGE, first << s->page_shift,
+	       (first + (1ULL << folio_order(folio))) << s->page_shift);
 	return 0;
 }
 

@@ -24,7 +24,8 @@ enum file_call {
 	FILE_CALL_OPEN,
 	FILE_CALL_OPENAT,
 	FILE_CALL_OPEN_OTHER, /* the flags are not in a register */
-	FILE_CALL_ASYNC,      /* sets up or submits asynchronous I/O */
+	FILE_CALL_SUBMIT,     /* io_submit() */
+	FILE_CALL_OPAQUE,     /* can start writes that the tracer does not see */
 };
 
 /* Events that cannot be attributed to one file. */
@@ -32,14 +33,17 @@ enum file_doubt {
 	FILE_DOUBT_LOST,	/* the ring buffer was full */
 	FILE_DOUBT_UNNAMED,	/* some file has changed, and fanotify has reported that */
 	FILE_DOUBT_UNPROTECTED, /* a shared mapping may have become writable */
-	FILE_DOUBT_BLIND,	/* further writes may go unseen: asynchronous I/O, or 32-bit code */
+	FILE_DOUBT_SUBMITTED,	/* an unknown AIO write may be in flight */
+	FILE_DOUBT_BLIND,	/* further writes may go unseen: io_uring, or 32-bit code */
 	FILE_DOUBTS
 };
 
 struct file_writes_state {
-	__u64 doubts[FILE_DOUBTS]; /* counters */
-	__u32 reader;		   /* the PID namespace whose PIDs index the map `traced` */
-	__u8 calls[FILE_CALLS];	   /* enum file_call */
+	__u64 doubts[FILE_DOUBTS];		    /* counters */
+	__u64 truncations_begun, truncations_ended; /* calls of truncate() */
+	__u32 page_shift;
+	__u32 reader;		/* the PID namespace whose PIDs index the map `traced` */
+	__u8 calls[FILE_CALLS]; /* enum file_call */
 };
 
 enum file_write_kind {
@@ -47,6 +51,7 @@ enum file_write_kind {
 	FILE_WRITE_ANYWHERE,
 	FILE_WRITE_MAPPED,	     /* a shared, writable mapping */
 	FILE_WRITE_MAPPED_READ_ONLY, /* a shared mapping that mprotect() could make writable */
+	FILE_WRITE_SUBMITTED,	     /* no file: the io_submit() of `submitter` has returned */
 };
 
 /* Names a file. Two files with one key only cause needless work. `device` is major << 20 | minor. */
@@ -58,7 +63,10 @@ static inline __u64 file_key(__u32 device, __u64 inode)
 struct file_write {
 	__u64 inode; /* file_key() */
 	__u64 from, to;
-	__u64 kind;
+	__u32 kind;
+	__u32 submitter;  /* 0, or the thread that is about to submit this write with AIO */
+	__u32 truncation; /* the entry of the map `lengths` for the file's size before the write, or 0 */
+	__u32 padding;
 };
 
 #endif

@@ -5,40 +5,30 @@
  * two cannot describe is compared:
  *
  *   a write by another process, or one without a known range   that file, once
- *   a shared writable mapping                                  that file, in each pass
  *   lost reports                                               the files with a new ctime, found by one walk
- *   asynchronous I/O, 32-bit code, or no tracking at all       the same, in each pass
+ *   io_uring, 32-bit code, or no tracking at all               the same, in each pass
+ *
+ * mappings.c adds the writes through shared mappings, and aio_writes.c delays the reports of Linux AIO.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <linux/magic.h>
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/param.h>
 
 #include "ckpt/datastream/sender.h"
-#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/layers.h"
-#include "userland/lib/image/root.h"
-#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/file_writes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 
-#define SAME_TIME_S  1	 /* file timestamps are coarse */
-#define SLOW_WRITE_S 120 /* the ctime marks the start of a write, and only tracking reports its end */
+#define SAME_TIME_S  1 /* file timestamps are coarse */
 #define NAME_EVENTS  (FAN_CREATE | FAN_DELETE | FAN_MOVE)
 #define WRITE_EVENTS (FAN_MODIFY | FAN_CLOSE_WRITE) /* a mapping causes only the latter */
 #define FILE_EVENTS  (WRITE_EVENTS | FAN_ATTRIB)
 #define ALL_EVENTS   (FILE_EVENTS | NAME_EVENTS | FAN_ONDIR)
 #define READS_MAX    256 /* enough for a full queue; other programs can fill it faster than it is read */
-
-/* A file_key() that has had a shared mapping at some time during the migration. */
-struct mapping {
-	struct link link;
-	bool writable;
-};
 
 /* ---- timestamps ---- */
 
@@ -51,7 +41,7 @@ static int64_t ctime_ns(const struct stat *st)
 void changes_note(const struct dir *d, struct node *n, const struct stat *st)
 {
 	n->ctime_ns = ctime_ns(st);
-	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, SLOW_WRITE_S);
+	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, DATA_SLOW_WRITE_S);
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
@@ -62,79 +52,13 @@ static bool keeps_ctime(const struct dir *d)
 
 bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st)
 {
-	const bool recent = n->age_s < (d->untracked && n->type == S_IFREG ? SLOW_WRITE_S : SAME_TIME_S);
+	const bool recent = n->age_s < (d->untracked && n->type == S_IFREG ? DATA_SLOW_WRITE_S : SAME_TIME_S);
 
 	return recent || n->ctime_ns != ctime_ns(st) ||
 	       (n->type == S_IFREG && (n->size != (uint64_t)st->st_size || (n->size && !keeps_ctime(d))));
 }
 
-/* ---- mappings ---- */
-
-static void note_mapping(struct data_sender *s, uint64_t inode, bool writable)
-{
-	struct link *l = index_find(&s->mappings, inode, NULL);
-	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
-
-	if (!l)
-		index_add(&s->mappings, &m->link, inode);
-	m->writable |= writable;
-}
-
-static bool may_become_writable(pid_t pid, const struct procfs_map *map)
-{
-	char path[96];
-	struct stat st;
-
-	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
-	return lstat(path, &st) < 0 || st.st_mode & S_IWUSR;
-}
-
-static void stop_trusting(struct data_sender *s)
-{
-	for_each_dir(d, s)
-		d->untracked = true;
-}
-
-/*
- * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
- * Other paths are not looked up, because an unreachable file server would block that.
- */
-static void note_by_path(struct dir *d, const char *mapped, bool writable)
-{
-	char stored[PATH_MAX];
-	const char *path = image_node_path(mapped, stored);
-	struct stat st;
-
-	if ((path == stored || (d->fs_type == OVERLAYFS_SUPER_MAGIC && data_dirs_overlap(path, d->name))) &&
-	    lstat(path, &st) == 0)
-		note_mapping(d->sender, file_key(d->device, st.st_ino), writable);
-}
-
-static void find_mappings_of(struct data_sender *s, pid_t pid)
-{
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
-	struct procfs_map map;
-
-	while (procfs_next_map(&maps, &map)) {
-		const bool writable = procfs_map_writes_file(&map);
-
-		if (map.perms[3] != 's' || (!writable && !may_become_writable(pid, &map)))
-			continue;
-		if (strncmp(map.path, "/[aio]", 6) == 0)
-			stop_trusting(s);
-		note_mapping(s, file_key(map.device, map.inode), writable);
-		for_each_dir(d, s)
-			note_by_path(d, map.path, writable);
-	}
-}
-
-void changes_find_mappings(struct data_sender *s)
-{
-	_free_ pid_t *pids = s->source.pids();
-
-	for (const pid_t *p = pids; p && *p; p++)
-		find_mappings_of(s, *p);
-}
+/* ---- the tracer ---- */
 
 static void suspect(struct dir *d, struct node *n)
 {
@@ -142,36 +66,50 @@ static void suspect(struct dir *d, struct node *n)
 		tree_change_all(&d->tree, n);
 }
 
-void changes_suspect_mapped(struct dir *d)
+/* A file that has the size of a new truncate() may have been its object; see the map `lengths` of the tracer. */
+static bool may_be_truncated(struct node *n, uint32_t truncation)
 {
-	index_for_all(m, &d->sender->mappings) {
-		if (!link_owner(m, struct mapping, link)->writable)
-			continue;
-		index_for_each(l, &d->tree.by_inode, m->key)
-			suspect(d, link_owner(l, struct node, by_inode));
-	}
+	const bool is_new = truncation && truncation != n->truncation;
+
+	n->truncation = truncation ?: n->truncation;
+	return is_new;
 }
 
-/* ---- the tracer ---- */
-
-static void on_write(void *sender, const struct file_write *w)
+void changes_check_size(struct dir *d, struct node *n, uint64_t size)
 {
-	struct data_sender *s = sender;
+	if (d->sender->tracer && n->modified)
+		n->pending.all |= may_be_truncated(n, file_writes_truncation(d->sender->tracer, size));
+}
 
-	if (w->kind == FILE_WRITE_MAPPED || w->kind == FILE_WRITE_MAPPED_READ_ONLY) {
-		note_mapping(s, w->inode, w->kind == FILE_WRITE_MAPPED);
-		return;
-	}
+void changes_apply_write(struct data_sender *s, const struct file_write *w)
+{
 	for_each_dir(d, s)
 		index_for_each(l, &d->tree.by_inode, w->inode) {
 			struct node *n = link_owner(l, struct node, by_inode);
 
 			d->tree.changed += w->to == FILE_WRITE_END ? 0 : w->to - w->from;
-			if (w->kind == FILE_WRITE_RANGE)
-				tree_change_range(&d->tree, n, w->from, w->to);
-			else
+			if (may_be_truncated(n, w->truncation) || w->kind != FILE_WRITE_RANGE)
 				suspect(d, n);
+			else
+				tree_change_range(&d->tree, n, w->from, w->to);
 		}
+}
+
+static void on_write(void *sender, const struct file_write *w)
+{
+	if (w->submitter)
+		aio_writes_hold(sender, w);
+	else if (w->kind == FILE_WRITE_MAPPED || w->kind == FILE_WRITE_MAPPED_READ_ONLY)
+		mappings_note(sender, w->inode, w->kind == FILE_WRITE_MAPPED);
+	else
+		changes_apply_write(sender, w);
+}
+
+void changes_suspect_all(struct data_sender *s)
+{
+	for_each_dir(d, s)
+		index_for_all(l, &d->tree.by_handle)
+			suspect(d, link_owner(l, struct node, by_handle));
 }
 
 static void suspect_modified(struct dir *d)
@@ -184,12 +122,13 @@ static void suspect_modified(struct dir *d)
 
 static void on_doubts(struct data_sender *s, unsigned int doubts)
 {
-	if (doubts & 1U << FILE_DOUBT_BLIND)
-		stop_trusting(s);
+	s->aio.incomplete |= doubts & 1U << FILE_DOUBT_SUBMITTED;
 	if (doubts & 1U << FILE_DOUBT_UNPROTECTED)
-		index_for_all(m, &s->mappings)
-			link_owner(m, struct mapping, link)->writable = true;
+		mappings_assume_writable(s);
+	if (doubts & 1U << FILE_DOUBT_LOST)
+		mappings_forget_tracking(s);
 	for_each_dir(d, s) {
+		d->untracked |= doubts & 1U << FILE_DOUBT_BLIND;
 		d->missed |= doubts & 1U << FILE_DOUBT_LOST;
 		if (doubts & (1U << FILE_DOUBT_LOST | 1U << FILE_DOUBT_UNNAMED))
 			suspect_modified(d);
@@ -267,6 +206,7 @@ void changes_collect(struct data_sender *s)
 			read_events(d);
 	}
 	on_doubts(s, doubts);
+	aio_writes_release(s, AIO_LOOK);
 }
 
 /* A mark on the directory alone would miss a write through a hard link elsewhere. */
@@ -280,17 +220,29 @@ void changes_watch(struct dir *d, int fd, mode_t type)
 
 /*
  * The file system must be local, and stat() must report the kernel's inode numbers. A program changes the
- * writable layer of an image through other inodes.
+ * writable layer of an image through other inodes. Pages in memory are never written back, and those of an overlay
+ * belong to another inode.
  */
+enum data_tracking data_tracking_of(const char *dir, long fs_type)
+{
+	if (image_is_layer(dir))
+		return DATA_TRACKS_NOTHING;
+	switch (fs_type) {
+	case EXT4_SUPER_MAGIC:
+	case XFS_SUPER_MAGIC:
+	case BTRFS_SUPER_MAGIC:
+		return DATA_TRACKS_MAPPINGS;
+	case TMPFS_MAGIC:
+	case OVERLAYFS_SUPER_MAGIC:
+		return DATA_TRACKS_CALLS;
+	default:
+		return DATA_TRACKS_NOTHING;
+	}
+}
+
 static bool is_trackable(const struct dir *d)
 {
-	static const long types[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC,
-				     OVERLAYFS_SUPER_MAGIC};
-
-	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++)
-		if (d->fs_type == types[i])
-			return d->device && !image_is_layer(d->name);
-	return false;
+	return d->device && data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
 }
 
 /* Overlays and Btrfs subvolumes accept no mark on the whole file system. */
@@ -320,7 +272,8 @@ void changes_begin(struct data_sender *s)
 		s->tracer = file_writes_open(s->source.cgroup, on_write, s);
 	for_each_dir(d, s)
 		watch_dir(d);
-	changes_find_mappings(s);
+	s->aio.incomplete = s->tracer; /* the requests in flight are older than the tracer */
+	mappings_find(s, true);
 }
 
 void changes_end(struct data_sender *s)
@@ -328,10 +281,6 @@ void changes_end(struct data_sender *s)
 	for_each_dir(d, s)
 		close_fd(&d->notify);
 	file_writes_close(s->tracer);
-	for (size_t i = 0; i < s->mappings.size; i++)
-		for (struct link *l = s->mappings.slots[i], *next; l; l = next) {
-			next = l->next;
-			free(link_owner(l, struct mapping, link));
-		}
-	free(s->mappings.slots);
+	mappings_free(s);
+	aio_writes_free(s);
 }

@@ -15,7 +15,7 @@
 struct file {
 	struct dir *dir;
 	int fd;
-	bool dense; /* it has about as many blocks as its size needs */
+	uint64_t size;
 };
 
 typedef int chunk_fn(const struct file *f, uint64_t at, size_t len);
@@ -62,17 +62,13 @@ static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn 
 	return err;
 }
 
-/* The search for the next hole can cover the whole file, which is too slow for a small range. */
 static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
 {
 	int err = 0;
 
-	if (at < end && f->dense && end - at < RECORD_CHUNK &&
-	    lseek(f->fd, (off_t)at, SEEK_DATA) == (off_t)at)
-		return put_chunks(f, at, end, put);
 	for (uint64_t from, to = 0; !err && at < end; at = to) {
 		from = at;
-		err = file_next_data(f->fd, &from, &to, end);
+		err = file_next_data(f->fd, &from, &to, end, f->size);
 		if (!err && from > at)
 			err = wire_put(f->dir->sender,
 				       (struct record){RECORD_HOLE, f->dir->number, 0, at, from - at}, NULL);
@@ -96,6 +92,7 @@ static int put_changes(const struct file *f, struct node *n, struct record open,
 	p = tree_take(&f->dir->tree, n);
 	n->size = size;
 	n->modified &= !p.all && kept;
+	mappings_write_back(f->dir, n, f->fd, size);
 	err = wire_put(s, open, path);
 	for (size_t i = 0; !err && i < p.len / sizeof(struct range); i++) {
 		const struct range *r = (struct range *)p.list + i;
@@ -128,7 +125,7 @@ static int put_node(struct dir *d, struct node *n)
 	struct stat st;
 	_close_ int found = names_open(d, n, path, &st);
 	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen(found, O_RDONLY) : take_fd(found);
-	const struct file f = {d, fd, fd >= 0 && st.st_blocks * S_BLKSIZE >= st.st_size};
+	const struct file f = {d, fd, fd < 0 ? 0 : (uint64_t)st.st_size};
 	struct record open = {.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
 	int err;
 
@@ -136,6 +133,10 @@ static int put_node(struct dir *d, struct node *n)
 		return -ESTALE;
 	if (fd < 0)
 		return send_fail(d, path, fd);
+	if (n->type == S_IFREG) {
+		changes_check_size(d, n, f.size);
+		mappings_begin_tracking(d, n, fd);
+	}
 	if (n->type != S_IFREG || n->pending.all || !n->size || !st.st_size)
 		changes_note(d, n, &st);
 	open.len = (uint32_t)strlen(path) + 1;
@@ -151,7 +152,9 @@ int content_send(struct dir *d)
 
 	d->tree.epoch++;
 	while ((n = tree_next(&d->tree, QUEUE_CONTENT))) {
-		const int err = put_node(d, n);
+		/* A write-back could delay the freeze. */
+		const bool waits = n->reports_dirty_pages && d->sender->pass == DATA_PASS_FOLLOW;
+		const int err = waits ? -ESTALE : put_node(d, n);
 
 		if (err == -ESTALE)
 			tree_queue(&d->tree, n, QUEUE_CONTENT);

@@ -14,6 +14,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 
+#define PROBE_BYTES    4096
+#define PROBE_SLOWNESS 32 /* SEEK_HOLE passes about this many blocks in the time of one system call */
+
 int file_open_below(int dir, const char *path, int flags)
 {
 	struct open_how how = {.flags = (unsigned int)(flags | O_NOFOLLOW | O_CLOEXEC),
@@ -42,10 +45,21 @@ ssize_t file_read(int fd, void *buf, size_t len, uint64_t at)
 	return (ssize_t)done;
 }
 
-int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end)
+/* SEEK_HOLE may search to the end of the file, so the blocks of a comparatively small range are probed instead. */
+static off_t find_hole(int fd, uint64_t data, uint64_t end, uint64_t size)
+{
+	if (size <= end || (size - end) / PROBE_SLOWNESS <= end - data)
+		return lseek(fd, (off_t)data, SEEK_HOLE);
+	do
+		data = (data / PROBE_BYTES + 1) * PROBE_BYTES;
+	while (data < end && lseek(fd, (off_t)data, SEEK_DATA) == (off_t)data);
+	return (off_t)data;
+}
+
+int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size)
 {
 	off_t data = lseek(fd, (off_t)*from, SEEK_DATA);
-	off_t hole = data < 0 || (uint64_t)data >= end ? data : lseek(fd, data, SEEK_HOLE);
+	off_t hole = data < 0 || (uint64_t)data >= end ? data : find_hole(fd, (uint64_t)data, end, size);
 
 	if (hole < 0 && errno != ENXIO)
 		return -errno;
@@ -97,7 +111,8 @@ static int digest_regular(struct summer *s, int path_fd, struct data_digest *d, 
 	uint64_t at = 0, to = 0;
 	int err = fd < 0 ? fd : 0;
 
-	while (!err && at < d->size && !(err = file_next_data(fd, &at, &to, d->size)) && at < d->size)
+	while (!err && at < d->size && !(err = file_next_data(fd, &at, &to, d->size, d->size)) &&
+	       at < d->size)
 		for (at -= at % RECORD_CHUNK; !err && at < to; at += RECORD_CHUNK) {
 			err = digest_chunk(s, fd, at, &d->content);
 			if (progress)

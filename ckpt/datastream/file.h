@@ -21,9 +21,9 @@ int file_reopen(int fd, int flags);
 ssize_t file_read(int fd, void *buf, size_t len, uint64_t at);
 /*
  * Finds the first range with data within [*from, end). Sets *from and *to, both to `end` if there is none.
- * Returns 0 or -errno.
+ * `size` is that of the file. Returns 0 or -errno.
  */
-int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end);
+int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size);
 
 struct summer {
 	uint64_t key[DATA_WORDS];

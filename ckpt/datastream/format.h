@@ -17,8 +17,8 @@ enum record_type {
 	/* From the sender. */
 	RECORD_HELLO = 1, /* a: the number of directories; payload: the key of the checksums */
 	RECORD_MAKE,	  /* PATH, and a symlink's target; a: file type; b: device number, or a file's size */
-	RECORD_LINK,	  /* the existing PATH and the new PATH */
-	RECORD_RENAME,	  /* the same */
+	RECORD_LINK,	  /* the existing PATH and the new PATH; a: 0, or 1 + the directory of the former */
+	RECORD_RENAME,	  /* the same, within one directory */
 	RECORD_REMOVE,	  /* PATH; a directory must be empty */
 	RECORD_OPEN,	  /* PATH, which the next four types refer to; a: a tag; b: a regular file's size */
 	RECORD_DATA,	  /* a: offset; payload: content */
@@ -31,9 +31,11 @@ enum record_type {
 	/* From the receiver. */
 	RECORD_OLD,   /* after HELLO: the directory has an old copy, from which MAKE fills regular files */
 	RECORD_NEED,  /* after SUMS: a range differs; a: offset; b: length; payload: the tag */
-	RECORD_DONE,  /* after HELLO, COMMIT and END */
+	RECORD_DONE,  /* after HELLO, COMMIT and END; a: the features of the receiver */
 	RECORD_ERROR, /* payload: the message */
 };
+
+#define RECORD_LINKS_ACROSS 1 /* the feature that RECORD_LINK can name another directory; 0.3 lacks it */
 
 struct record {
 	uint16_t type;

@@ -167,16 +167,59 @@ static int attach(struct dir *d, struct node *n, struct node *dir, const char *t
 	return add_name(d, RECORD_RENAME, old, dir, text);
 }
 
+/* Returns the node that another data directory has for the same inode, and sets *other. */
+static struct node *find_elsewhere(const struct dir *d, const struct identity *id, struct dir **other)
+{
+	for_each_dir(o, d->sender) {
+		struct node *n = o == d ? NULL : tree_find(&o->tree, id);
+
+		*other = o;
+		if (n)
+			return n;
+	}
+	return NULL;
+}
+
+/* Both trees then have a node for the one copy, and each of them sends the changes. */
+static int link_across(struct dir *other, const struct node *existing, struct dir *d, const struct name *name)
+{
+	struct data_sender *s = d->sender;
+	char *payload = wire_space(s);
+	int len, more;
+
+	if (!payload)
+		return -ECONNRESET;
+	if (!s->links_across) {
+		snprintf(s->error, sizeof(s->error),
+			 "the target's release would split the hard links between %.400s and %.400s; upgrade "
+			 "that node first",
+			 other->name, d->name);
+		return -EXDEV;
+	}
+	len = tree_path(&other->tree, LIST_FIRST(&existing->names), payload);
+	more = len < 0 ? len : tree_path(&d->tree, name, payload + len + 1);
+	if (more < 0)
+		return send_fail(d, RECORD_COPY, more);
+	wire_add(s, (struct record){RECORD_LINK, d->number, (uint32_t)(len + more + 2), other->number + 1U});
+	tree_queue(&d->tree, name->dir, QUEUE_CONTENT);
+	return 0;
+}
+
 static int create(struct dir *d, int fd, const struct identity *id, const struct stat *st, struct node *dir,
 		  const char *text)
 {
 	struct node *n = tree_add(&d->tree, id, st->st_mode & S_IFMT);
 	const struct name *name = tree_add_name(&d->tree, dir, text, n);
 	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
+	struct dir *other = NULL;
+	const struct node *existing = n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other)
+									     : NULL;
 	char target[PATH_MAX] = "";
 
 	changes_watch(d, fd, n->type);
 	tree_queue(&d->tree, n, QUEUE_CONTENT);
+	if (existing)
+		return link_across(other, existing, d, name);
 	if (n->type == S_IFLNK && readlinkat(fd, "", target, sizeof(target) - 1) < 0)
 		return send_fail(d, RECORD_COPY, -errno);
 	if (n->type == S_IFDIR) {

@@ -103,7 +103,7 @@ static void fill_from_old(int old, const char *path, int to, uint64_t size)
 				   : -1;
 	uint64_t at = 0, end;
 
-	while (from >= 0 && at < size && file_next_data(from, &at, &end, size) == 0) {
+	while (from >= 0 && at < size && file_next_data(from, &at, &end, size, size) == 0) {
 		off_t in = (off_t)at, out = in;
 
 		/* XFS and Btrfs share the blocks instead of copying them. */
@@ -153,10 +153,24 @@ static int on_make(struct data_receiver *r)
 	return result < 0 ? -errno : 0;
 }
 
+/* A link's existing PATH can lie in another data directory. */
+static int open_old_parent(struct data_receiver *r, const char **name)
+{
+	const uint16_t own = r->record.dir;
+	int fd;
+
+	if (r->record.a > (r->record.type == RECORD_LINK ? r->n : 0))
+		return -EBADMSG;
+	r->record.dir = r->record.a ? (uint16_t)(r->record.a - 1) : own;
+	fd = open_parent(r, r->payload, name);
+	r->record.dir = own;
+	return fd;
+}
+
 static int on_link_or_rename(struct data_receiver *r)
 {
-	const char *old, *new;
-	_close_ int from = open_parent(r, r->payload, &old);
+	const char *old = NULL, *new;
+	_close_ int from = open_old_parent(r, &old);
 	_close_ int to = open_parent(r, second_string(r, r->payload), &new);
 
 	if (from < 0 || to < 0)
@@ -242,7 +256,7 @@ static int on_hole(struct data_receiver *r)
 	int err = is_within_file(r, r->record.b) ? 0 : -EBADMSG;
 
 	for (uint64_t at = r->record.a, to = 0; !err && at < end; at = to) {
-		err = file_next_data(r->file, &at, &to, end);
+		err = file_next_data(r->file, &at, &to, end, r->size);
 		if (!err && at < to &&
 		    fallocate(r->file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)at,
 			      (off_t)(to - at)) < 0)
@@ -319,7 +333,7 @@ static int on_verify(struct data_receiver *r)
 
 static int reply_done(struct data_receiver *r)
 {
-	return reply(r->stream, (struct record){.type = RECORD_DONE}, NULL);
+	return reply(r->stream, (struct record){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
 }
 
 static int on_hello(struct data_receiver *r)

@@ -35,7 +35,7 @@ static int result(const struct data_sender *s, int err, char error[CKPT_ERROR_MA
 struct data_stats data_sender_stats(const struct data_sender *s)
 {
 	struct data_stats stats = {.sent = s->sent,
-				   .left = s->in_progress,
+				   .left = s->in_progress + s->aio.in_flight.bytes,
 				   .summed = s->summed,
 				   .examined = s->examined,
 				   .compared = s->compared};
@@ -52,6 +52,12 @@ void data_sender_collect(struct data_sender *s)
 {
 	changes_collect(s);
 	s->collected_ms = monotonic_ms();
+}
+
+void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience)
+{
+	data_sender_collect(s);
+	aio_writes_release(s, patience);
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
@@ -80,6 +86,14 @@ static void postpone_if_watched(struct data_sender *s)
 		d->postponed |= data_watch_find(pids, d->name) != DATA_UNWATCHED;
 }
 
+static bool has_untracked(const struct data_sender *s)
+{
+	for_each_dir(d, s)
+		if (d->untracked || d->missed)
+			return true;
+	return false;
+}
+
 static bool takes_part(const struct dir *d)
 {
 	switch (d->sender->pass) {
@@ -95,7 +109,7 @@ static bool takes_part(const struct dir *d)
 
 static void begin_walk(struct dir *d)
 {
-	changes_find_mappings(d->sender);
+	mappings_find(d->sender, false);
 	d->walking = true;
 	d->missed = false;
 	index_for_all(l, &d->tree.by_handle) {
@@ -126,7 +140,7 @@ static int plan(struct dir *d)
 		begin_walk(d);
 	/* DATA_PASS_FROZEN has already compared the mapped files of a tracked directory. */
 	if (pass == DATA_PASS_LAST ? d->walking || d->postponed : pass != DATA_PASS_FOLLOW)
-		changes_suspect_mapped(d);
+		mappings_suspect_files(d);
 	return check_not_replaced(d);
 }
 
@@ -205,7 +219,7 @@ static int run_pass(struct data_sender *s)
 
 	if (s->pass == DATA_PASS_ROUND) {
 		postpone_if_watched(s);
-		changes_find_mappings(s);
+		mappings_find(s, has_untracked(s));
 	}
 	data_sender_collect(s);
 	for_each_dir(d, s)

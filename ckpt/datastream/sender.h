@@ -6,6 +6,7 @@
  *   names.c    makes the names of the target's copy equal to the original's
  *   content.c  the same for the content and attributes of an inode
  *   changes.c  learns which names and inodes have changed
+ *   mappings.c, aio_writes.c  the same for shared mappings and for Linux AIO
  *   wire.c     writes records and reads the replies
  *   verify.c   the checking mode
  *
@@ -14,6 +15,7 @@
 #ifndef SSI_DATASTREAM_SENDER_H
 #define SSI_DATASTREAM_SENDER_H
 
+#include "bpf/migrate/file_writes.h"
 #include "ckpt/datastream/file.h"
 #include "ckpt/datastream/stream.h"
 #include "ckpt/datastream/tree.h"
@@ -39,6 +41,17 @@ struct dir {
 	bool walking;	   /* the current pass does */
 };
 
+struct write_list {
+	struct file_write *write;
+	size_t n, size;
+	uint64_t bytes;
+};
+
+struct aio_writes {
+	struct write_list submitting, in_flight;
+	bool incomplete; /* other writes may be in flight too */
+};
+
 struct data_sender {
 	struct data_source source;
 	struct dir *dirs;
@@ -54,11 +67,13 @@ struct data_sender {
 	/* changes.c */
 	struct write_tracer *tracer;
 	struct index mappings;
+	struct aio_writes aio;
 	/* wire.c */
 	int stream;
 	uint64_t sent;
 	unsigned int awaited; /* RECORD_DONE replies */
 	bool unconfirmed;     /* records were written since the last RECORD_COMMIT */
+	bool links_across;    /* the receiver has RECORD_LINKS_ACROSS */
 	bool needed;	      /* a RECORD_NEED has arrived */
 	size_t in_len, out_len;
 	char in[1 << 16], out[WIRE_BUFFER];
@@ -97,14 +112,37 @@ void changes_end(struct data_sender *s);
 /* Call for each new node, before reading it. */
 void changes_watch(struct dir *d, int fd, mode_t type);
 void changes_collect(struct data_sender *s);
-/* Looks for shared mappings, which may be older than the tracer. */
-void changes_find_mappings(struct data_sender *s);
-/* Queues the files that can change without a report. */
-void changes_suspect_mapped(struct dir *d);
+void changes_apply_write(struct data_sender *s, const struct file_write *w);
+/* Queues all regular files for a comparison. */
+void changes_suspect_all(struct data_sender *s);
+/* Call with a file's present size, before its pending changes are taken. */
+void changes_check_size(struct dir *d, struct node *n, uint64_t size);
 /* Returns true if a walk that finds this state must compare the file. */
 bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st);
 /* Records the state of a node before all of it is read. A walk trusts a node that is still in that state. */
 void changes_note(const struct dir *d, struct node *n, const struct stat *st);
+
+/* ---- mappings.c ---- */
+
+void mappings_note(struct data_sender *s, uint64_t inode, bool writable);
+void mappings_assume_writable(struct data_sender *s);
+/* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
+void mappings_find(struct data_sender *s, bool of_others);
+/* Queues the files that can change without a report. */
+void mappings_suspect_files(struct dir *d);
+/* Call before a file's pending changes are taken, and the second one between that and reading them. */
+void mappings_begin_tracking(struct dir *d, struct node *n, int fd);
+void mappings_write_back(struct dir *d, struct node *n, int fd, uint64_t size);
+/* Call after reports were lost. */
+void mappings_forget_tracking(struct data_sender *s);
+void mappings_free(struct data_sender *s);
+
+/* ---- aio_writes.c ---- */
+
+void aio_writes_hold(struct data_sender *s, const struct file_write *w);
+/* Applies the held writes if they have completed. */
+void aio_writes_release(struct data_sender *s, enum aio_patience patience);
+void aio_writes_free(struct data_sender *s);
 
 /* ---- wire.c ---- */
 

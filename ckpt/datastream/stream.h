@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Streams data directories into their staging copies on the target of a migration. The sender keeps an index of
- * the target's copy (tree.h) and tracks the changes to the original (changes.h). Each pass sends the records
+ * the target's copy (tree.h) and tracks the changes to the original (changes.c). Each pass sends the records
  * (format.h) that make the two equal again. Neither side stores file contents or checksums.
  *
  * The functions block, and those that return int return 0 or -errno with a message in `error`. After an error,
@@ -15,8 +15,20 @@
 #include <sys/types.h>
 
 #include "ckpt/error.h"
+#include "ckpt/memory/settle.h"
 
 /* ---- source ---- */
+
+/* Without tracking, a file counts as changing for this long, because its ctime marks only the start of a write. */
+#define DATA_SLOW_WRITE_S 120
+
+enum data_tracking {
+	DATA_TRACKS_NOTHING, /* each pass walks the directory, and compares the files that have changed recently */
+	DATA_TRACKS_CALLS,    /* each pass compares the files that have a shared, writable mapping */
+	DATA_TRACKS_MAPPINGS, /* the writes through such mappings are tracked too */
+};
+
+enum data_tracking data_tracking_of(const char *dir, long fs_type);
 
 struct data_stats {
 	uint64_t sent;		   /* bytes on the stream so far */
@@ -33,6 +45,7 @@ struct data_source {
 	const char *cgroup;   /* the path of the application's cgroup; NULL disables the tracking */
 	pid_t *(*pids)(void); /* returns the application's processes, 0-terminated, for free() */
 	void (*progress)(const struct data_stats *stats); /* called a few times a second during a long pass */
+	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* needed only with `cgroup` */
 };
 
 enum data_pass {
@@ -50,6 +63,8 @@ void data_sender_free(struct data_sender *s);
 /* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
 #define DATA_COLLECT_MS 10
 void data_sender_collect(struct data_sender *s);
+/* Call before a round, so that it includes the AIO writes so far even if the program always has some in flight. */
+void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience);
 int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
 /* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
 int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX]);

@@ -63,8 +63,10 @@ struct node {
 	TAILQ_ENTRY(node) queue[QUEUES];
 	uint32_t queued[QUEUES]; /* the tree's `epoch` when it was queued, or 0 */
 	mode_t type;
-	bool modified; /* fanotify has reported a write since the whole file was last read */
-	uint8_t age_s; /* of `ctime_ns` when the pass that read it began */
+	bool modified;		  /* fanotify has reported a write since the whole file was last read */
+	bool reports_dirty_pages; /* see mappings.c */
+	uint32_t truncation;	  /* the last one that the file was suspected of; see struct file_write */
+	uint8_t age_s;		  /* of `ctime_ns` when the pass that read it began */
 	int64_t ctime_ns;
 	uint64_t size;	   /* of the target's copy */
 	uint64_t expected; /* the bytes that the pending changes will probably take */

@@ -39,6 +39,16 @@ bool file_writes_traces(const struct write_tracer *w, pid_t pid)
 	return false;
 }
 
+__u32 file_writes_truncation(const struct write_tracer *w, __u64 size)
+{
+	return 0;
+}
+
+bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
+{
+	return false;
+}
+
 static void complete(void)
 {
 }

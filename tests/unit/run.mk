@@ -13,6 +13,8 @@ $(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/stor
 $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/root/volume.c \
 	ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
+$(call gtest,data_ranges_test,tests/unit/ckpt/data_ranges_test.cc ckpt/datastream/file.c ckpt/datastream/attributes.c \
+	ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c,)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
 $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/source/move_steps.c \
 	userland/netd/apps/steps.c userland/netd/host/later.c userland/netd/ctl/answer.c,-ljansson -luv)

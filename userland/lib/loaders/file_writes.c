@@ -48,10 +48,9 @@ static const struct file_writes_state initial = {.calls = {
 							 [SYS_openat] = FILE_CALL_OPENAT,
 							 [SYS_open_by_handle_at] = FILE_CALL_OPENAT,
 							 [SYS_openat2] = FILE_CALL_OPEN_OTHER,
-							 [SYS_io_setup] = FILE_CALL_ASYNC,
-							 [SYS_io_submit] = FILE_CALL_ASYNC,
-							 [SYS_io_uring_enter] = FILE_CALL_ASYNC,
-							 [SYS_io_uring_register] = FILE_CALL_ASYNC,
+							 [SYS_io_submit] = FILE_CALL_SUBMIT,
+							 [SYS_io_uring_enter] = FILE_CALL_OPAQUE,
+							 [SYS_io_uring_register] = FILE_CALL_OPAQUE,
 						 }};
 
 static int on_report(void *tracer, void *data, size_t size)
@@ -71,6 +70,7 @@ static bool configure(struct file_writes *programs, const char *cgroup)
 
 	if (dir < 0 || stat("/proc/self/ns/pid", &ns) < 0)
 		return false;
+	state.page_shift = (__u32)__builtin_ctz((unsigned int)getpagesize());
 	state.reader = (__u32)ns.st_ino;
 	return bpf_map_update_elem(programs->maps.state.map_fd, &zero, &state, BPF_ANY) == 0 &&
 	       bpf_map_update_elem(programs->maps.cgroup.map_fd, &zero, &dir, BPF_ANY) == 0;
@@ -85,7 +85,8 @@ struct write_tracer *file_writes_open(const char *cgroup, file_write_fn *fn, voi
 	if (w->programs && configure(w->programs, cgroup))
 		w->ring = ring_buffer__new(w->programs->maps.writes.map_fd, on_report, w, NULL);
 	/* A call whose start is recorded must not end unseen. */
-	if (w->ring && file_writes__call_ends__attach(w->programs) > 0 &&
+	if (w->ring && file_writes__pid_is_reused__attach(w->programs) > 0 &&
+	    file_writes__call_ends__attach(w->programs) > 0 &&
 	    file_writes__call_starts__attach(w->programs) > 0)
 		return w;
 	file_writes_close(w);
@@ -123,4 +124,19 @@ bool file_writes_traces(const struct write_tracer *w, pid_t pid)
 	__u8 value;
 
 	return bpf_map_lookup_elem(w->programs->maps.traced.map_fd, &pid, &value) == 0;
+}
+
+__u32 file_writes_truncation(const struct write_tracer *w, __u64 size)
+{
+	__u32 number = 0;
+
+	bpf_map_lookup_elem(w->programs->maps.lengths.map_fd, &size, &number);
+	return number;
+}
+
+bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
+{
+	return (w->programs->links.page_becomes_dirty_fd > 0 ||
+		file_writes__page_becomes_dirty__attach(w->programs) > 0) &&
+	       bpf_map_update_elem(w->programs->maps.mapped.map_fd, &inode, &(__u8){1}, BPF_ANY) == 0;
 }

@@ -21,5 +21,9 @@ void file_writes_close(struct write_tracer *w);
 unsigned int file_writes_read(struct write_tracer *w);
 /* Returns true if the calls of this process are known to be traced, even if it has exited. */
 bool file_writes_traces(const struct write_tracer *w, pid_t pid);
+/* Returns a number that each truncate() to this size changes, or 0 if there has been none. */
+__u32 file_writes_truncation(const struct write_tracer *w, __u64 size);
+/* From now on, reports each page of the file that becomes dirty. `inode` is its file_key(). */
+bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode);
 
 #endif

@@ -3,7 +3,7 @@
  * Runs the two ends of the stream of the data directories (ckpt/datastream/stream.h). Each is a worker that lives
  * for one migration, beside the workers of the other requests.
  *
- * The sender is told {"do":"round","follow"?}, "frozen" and "last". The workers report {"round"}, {"event"},
+ * The sender is told {"do":"round","follow"?,"may_pause"?}, "frozen" and "last". The workers report {"round"}, {"event"},
  * {"complete"} and {"error"}.
  */
 #include <errno.h>
@@ -95,13 +95,16 @@ struct sending {
 	char error[CKPT_ERROR_MAX];
 };
 
-static int send_round(struct sending *s)
+static int send_round(struct sending *s, bool may_pause)
 {
-	const int err = data_sender_pass(s->sender, DATA_PASS_ROUND, s->error);
-	const struct data_stats stats = data_sender_stats(s->sender);
+	struct data_stats stats;
+	int err;
 
+	data_sender_settle_aio(s->sender, may_pause ? AIO_PAUSE : AIO_WAIT);
+	err = data_sender_pass(s->sender, DATA_PASS_ROUND, s->error);
 	if (err)
 		return err;
+	stats = data_sender_stats(s->sender);
 	tell_progress(&stats);
 	tell(json_pack("{s{sI sI sI sI}}", "round", "bytes", (json_int_t)(stats.sent - s->reported), "left",
 		       (json_int_t)stats.left, "compared", (json_int_t)stats.compared, "walked",
@@ -134,7 +137,7 @@ static int obey(struct sending *s, json_t *command)
 
 	s->follows |= field_true(command, "follow");
 	if (!strcmp(what, "round"))
-		return send_round(s);
+		return send_round(s, field_true(command, "may_pause"));
 	if (!strcmp(what, "last"))
 		return send_last(s);
 	s->follows = false;
@@ -163,7 +166,8 @@ static int send_step(struct sending *s)
 static int send_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char cgroup[PATH_MAX];
-	const struct data_source source = {run.opts.data, cgroup, application_pids, tell_progress};
+	const struct data_source source = {run.opts.data, cgroup, application_pids, tell_progress,
+					   settle_aio};
 	struct sending s = {.verify = field_true(order, "verify")};
 	int err = 0;
 
@@ -288,6 +292,12 @@ void migrate_data_send(struct supervisor_request rq, json_t *args, int fd)
 		start_worker(rq, args, fd, send_worker);
 }
 
+/* A pre-dump of CRIU fails if it finds the processes stopped. None runs beside the tracker or the last round. */
+static bool may_pause_application(json_t *args)
+{
+	return field_true(args, "follow") || !migrate_tracks() || !migrate_memory_error();
+}
+
 void migrate_data_round(struct supervisor_request rq, json_t *args, int fd)
 {
 	close_fd(&fd);
@@ -297,7 +307,8 @@ void migrate_data_round(struct supervisor_request rq, json_t *args, int fd)
 		answer_round(NULL);
 	else
 		worker_send(&data.worker,
-			    json_pack("{ss sb}", "do", "round", "follow", field_true(args, "follow")));
+			    json_pack("{ss sb sb}", "do", "round", "follow", field_true(args, "follow"),
+				      "may_pause", may_pause_application(args)));
 }
 
 void migrate_data_recv(struct supervisor_request rq, json_t *args, int fd)

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Holds back the reports of Linux AIO writes until their content is in the file. That is known once io_submit()
+ * has returned and the application has then had no request in flight.
+ */
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+#define HELD_MAX (1U << 21) /* writes; they take 80 MB */
+
+static uint64_t write_bytes(const struct file_write *w)
+{
+	return w->to == FILE_WRITE_END ? 0 : w->to - w->from;
+}
+
+static void add_write(struct write_list *all, const struct file_write *w)
+{
+	all->write = grow(all->write, &all->size, all->n * sizeof(*w), sizeof(*w));
+	all->write[all->n++] = *w;
+	all->bytes += write_bytes(w);
+}
+
+/* A `submitter` of 0 stands for all threads. */
+static void end_submission(struct aio_writes *aio, uint32_t submitter)
+{
+	struct write_list *calls = &aio->submitting;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < calls->n; i++) {
+		const struct file_write *w = &calls->write[i];
+
+		if (submitter && w->submitter != submitter)
+			calls->write[kept++] = *w;
+		else if (aio->in_flight.n < HELD_MAX)
+			add_write(&aio->in_flight, w);
+		else
+			aio->incomplete = true;
+	}
+	calls->n = kept;
+}
+
+void aio_writes_hold(struct data_sender *s, const struct file_write *w)
+{
+	if (w->kind == FILE_WRITE_SUBMITTED)
+		end_submission(&s->aio, w->submitter);
+	else
+		add_write(&s->aio.submitting, w);
+}
+
+static bool have_completed(const struct data_sender *s, enum aio_patience patience)
+{
+	_free_ pid_t *pids = s->source.pids();
+
+	return s->source.settle_aio(pids, patience);
+}
+
+/* The dump waits for all requests before it announces the freeze. */
+void aio_writes_release(struct data_sender *s, enum aio_patience patience)
+{
+	const bool is_frozen = s->pass >= DATA_PASS_FROZEN;
+	struct aio_writes *aio = &s->aio;
+
+	if (is_frozen)
+		end_submission(aio, 0);
+	if ((!aio->in_flight.n && !aio->incomplete) || (!is_frozen && !have_completed(s, patience)))
+		return;
+	for (size_t i = 0; i < aio->in_flight.n; i++)
+		changes_apply_write(s, &aio->in_flight.write[i]);
+	if (aio->incomplete)
+		changes_suspect_all(s);
+	aio->in_flight.n = aio->in_flight.bytes = 0;
+	aio->incomplete = false;
+}
+
+void aio_writes_free(struct data_sender *s)
+{
+	free(s->aio.submitting.write);
+	free(s->aio.in_flight.write);
+}

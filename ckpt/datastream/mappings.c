@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Handles the files that any process on the node can write through a shared mapping, which needs no system call.
+ *
+ * On a disk, the tracer reports each page of such a file that becomes dirty. Further writes to a dirty page go
+ * unseen, so the file is written back before the reported pages are read. Elsewhere, each pass compares the file.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <string.h>
+
+#include "ckpt/datastream/sender.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/image/root.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/loaders/file_writes.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+
+#define WRITE_BACK_BYTES (256 << 20) /* reports are collected between these steps */
+
+/* A file_key() that has had a shared mapping at some time during the migration. */
+struct mapping {
+	struct link link;
+	bool writable;
+};
+
+/* ---- finding the mappings ---- */
+
+void mappings_note(struct data_sender *s, uint64_t inode, bool writable)
+{
+	struct link *l = index_find(&s->mappings, inode, NULL);
+	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
+
+	if (!l)
+		index_add(&s->mappings, &m->link, inode);
+	m->writable |= writable;
+}
+
+void mappings_assume_writable(struct data_sender *s)
+{
+	index_for_all(m, &s->mappings)
+		link_owner(m, struct mapping, link)->writable = true;
+}
+
+static bool may_become_writable(pid_t pid, const struct procfs_map *map)
+{
+	char path[96];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
+	return lstat(path, &st) < 0 || st.st_mode & S_IWUSR;
+}
+
+/*
+ * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
+ * Other paths are not looked up, because an unreachable file server would block that.
+ */
+static void note_by_path(struct dir *d, const char *mapped, bool writable)
+{
+	char stored[PATH_MAX];
+	const char *path = image_node_path(mapped, stored);
+	struct stat st;
+
+	if ((path == stored || (d->fs_type == OVERLAYFS_SUPER_MAGIC && data_dirs_overlap(path, d->name))) &&
+	    lstat(path, &st) == 0)
+		mappings_note(d->sender, file_key(d->device, st.st_ino), writable);
+}
+
+/* The tracer does not see the mprotect() calls of other programs. */
+static void find_mappings_of(struct data_sender *s, pid_t pid, bool is_own)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map)) {
+		const bool writes = procfs_map_writes_file(&map);
+
+		if (map.perms[3] != 's' || (!writes && !may_become_writable(pid, &map)))
+			continue;
+		mappings_note(s, file_key(map.device, map.inode), writes || !is_own);
+		for_each_dir(d, s)
+			note_by_path(d, map.path, writes || !is_own);
+	}
+}
+
+/* A process that starts during the search is in the application if its parent is. */
+static bool is_own_process(const pid_t *own, pid_t pid)
+{
+	const pid_t parent = procfs_stat(pid).parent;
+
+	while (own && *own && *own != pid && *own != parent)
+		own++;
+	return own && *own;
+}
+
+void mappings_find(struct data_sender *s, bool of_others)
+{
+	_free_ pid_t *own = s->source.pids();
+
+	for (const pid_t *p = own; p && *p; p++)
+		find_mappings_of(s, *p, true);
+	if (!of_others || !own)
+		return;
+	proc_each_process(e)
+		if (!is_own_process(own, e.number))
+			find_mappings_of(s, e.number, false);
+}
+
+void mappings_free(struct data_sender *s)
+{
+	for (size_t i = 0; i < s->mappings.size; i++)
+		for (struct link *l = s->mappings.slots[i], *next; l; l = next) {
+			next = l->next;
+			free(link_owner(l, struct mapping, link));
+		}
+	free(s->mappings.slots);
+}
+
+/* ---- comparing or tracking their files ---- */
+
+void mappings_suspect_files(struct dir *d)
+{
+	index_for_all(m, &d->sender->mappings) {
+		if (!link_owner(m, struct mapping, link)->writable)
+			continue;
+		index_for_each(l, &d->tree.by_inode, m->key) {
+			struct node *n = link_owner(l, struct node, by_inode);
+
+			if (n->type == S_IFREG && !n->reports_dirty_pages)
+				tree_change_all(&d->tree, n);
+		}
+	}
+}
+
+void mappings_forget_tracking(struct data_sender *s)
+{
+	for_each_dir(d, s)
+		index_for_all(l, &d->tree.by_handle)
+			link_owner(l, struct node, by_handle)->reports_dirty_pages = false;
+}
+
+/* Persistent memory is mapped without the page cache. */
+static bool has_page_cache(int fd)
+{
+	struct statx sx;
+
+	return statx(fd, "", AT_EMPTY_PATH, 0, &sx) == 0 && !(sx.stx_attributes & STATX_ATTR_DAX);
+}
+
+void mappings_begin_tracking(struct dir *d, struct node *n, int fd)
+{
+	struct data_sender *s = d->sender;
+	struct link *m = index_find(&s->mappings, n->by_inode.key, NULL);
+
+	if (!m || !link_owner(m, struct mapping, link)->writable || n->reports_dirty_pages || d->untracked ||
+	    s->pass != DATA_PASS_ROUND || data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
+		return;
+	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
+	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
+}
+
+/* An error stays pending for the application's own descriptors. */
+void mappings_write_back(struct dir *d, struct node *n, int fd, uint64_t size)
+{
+	const unsigned int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+				   SYNC_FILE_RANGE_WAIT_AFTER;
+
+	if (d->sender->pass != DATA_PASS_ROUND)
+		return;
+	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += WRITE_BACK_BYTES) {
+		if (sync_file_range(fd, (off_t)at, WRITE_BACK_BYTES, flags) < 0)
+			n->reports_dirty_pages = false;
+		send_tick(d->sender);
+	}
+}

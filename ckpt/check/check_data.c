@@ -14,8 +14,10 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
+#include "ckpt/check/data_cost.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "ckpt/datadir/data_links.h"
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/refusal.h"
 #include "userland/lib/appfiles/data_mount.h"
@@ -32,7 +34,8 @@
 #define LINKS_MAX 16   /* symlinks that are reported; the list of notes is limited */
 
 struct totals {
-	json_int_t bytes, inodes;
+	json_int_t bytes, inodes, top_entries;
+	const char *linked_with; /* an earlier directory */
 	bool xattrs, acls;
 };
 
@@ -41,11 +44,15 @@ static struct survey {
 	json_t *files;
 	int64_t until_ms;
 	json_int_t entries, recent_bytes;
+	struct data_cost cost;
+	char *const *names; /* of the directories, as the application has them */
+	void *hard_links;
+	bool is_migration;
 	int links;
 	bool opens;	       /* files may be opened */
 	bool holes_noted;      /* a note about partial preallocation exists */
 	unsigned int flags;    /* the flags that a note has named */
-	int dir;	       /* the directory that is being walked ... */
+	int dir, number;       /* the directory that is being walked ... */
 	size_t prefix;	       /* ... the length of its path, with a slash ... */
 	struct totals current; /* ... and its totals */
 } survey;		       /* static, because nftw() passes no argument */
@@ -171,11 +178,22 @@ static void check_attributes(const char *path, const struct stat *st, bool is_to
 
 /* ---- the walk ---- */
 
+static void check_hard_link(const char *path, const struct stat *st)
+{
+	const struct data_link *first = data_links_visit(&survey.hard_links, survey.number, path, st);
+
+	if (first)
+		survey.current.linked_with = survey.names[first->dir];
+}
+
 static int check_entry(const char *path, const struct stat *st, int type, struct FTW *where)
 {
 	if (type == FTW_NS || (where->level && data_mount_hides(survey.dir, path + survey.prefix)))
 		return 0;
 	survey.entries++;
+	survey.current.top_entries += where->level == 1;
+	data_cost_add_entry(&survey.cost, st);
+	check_hard_link(path, st);
 	survey.current.inodes += S_ISDIR(st->st_mode) || st->st_nlink == 1; /* a lower bound */
 	if (S_ISREG(st->st_mode) && st->st_nlink)
 		survey.current.bytes += st->st_blocks * S_BLKSIZE / (json_int_t)st->st_nlink;
@@ -205,8 +223,11 @@ static void walk_directory(const char *name, const char *real)
 			"compare `du -s` with `df` on the target node");
 	snprintf(key, sizeof(key), "#%s", name);
 	json_object_set_new(survey.files, key,
-			    json_pack("{sI sI sb sb}", "bytes", t->bytes, "inodes", t->inodes, "xattrs",
-				      t->xattrs, "acls", t->acls));
+			    json_pack("{sI sI sb sb sI ss*}", "bytes", t->bytes, "inodes", t->inodes,
+				      "xattrs", t->xattrs, "acls", t->acls, "top_entries", t->top_entries,
+				      "linked_with", t->linked_with));
+	if (survey.is_migration)
+		data_cost_add_directory(&survey.cost, &survey.check, real);
 }
 
 /* The walk itself would put events into the application's fanotify group. */
@@ -243,12 +264,16 @@ void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply)
 					   .pids = pids,
 					   .data = ckpt_data_real(data)},
 				 .files = json_object_get(reply, "files"),
+				 .names = data,
+				 .is_migration = json_object_get(reply, "size"),
 				 .until_ms = monotonic_ms() + WALK_MS,
 				 /* One of the blockers may be a lease, which an open() would break. */
 				 .opens = !json_array_size(refusals)};
-	for (int i = 0; data && survey.check.data && data[i]; i++)
-		check_directory(data[i], survey.check.data[i]);
+	for (; data && survey.check.data && data[survey.number]; survey.number++)
+		check_directory(data[survey.number], survey.check.data[survey.number]);
+	data_links_forget(&survey.hard_links);
 	json_object_update_new(json_object_get(reply, "size"),
-			       json_pack("{sI sI}", "data_files", survey.entries, "data_bytes",
-					 survey.recent_bytes));
+			       json_pack("{sI sI sI sI}", "data_files", survey.entries, "data_bytes",
+					 survey.recent_bytes, "data_walked", survey.cost.walked,
+					 "data_compared", survey.cost.compared));
 }

@@ -9,10 +9,13 @@
 
 /*
  * Extends the reply to a `check` request. `data` has the directories as the application names them, or is
- * NULL. "refusals" and "notes" receive what a copy would lose, and "size" receives "data_files" and
- * "data_bytes". "files" receives these requirements on the target:
+ * NULL. "refusals" and "notes" receive what a copy would lose. "size" receives the work of a freeze: "data_files"
+ * and "data_bytes" for archives, and "data_walked" and "data_compared" for the stream. "files" receives these
+ * requirements on the target:
  *
  *   "#DIR"   {"bytes","inodes","xattrs","acls"}  the space and the file system features that DIR needs
+ *            {"top_entries"}                     the entries to rename if DIR is a mount point there
+ *            {"linked_with"?}                    a directory with which DIR has files in common
  *   "@PATH"  {"link"}                            a directory outside DIR that a symlink leads to
  */
 void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply);

@@ -22,6 +22,7 @@
 #include "userland/lib/util/json_fields.h"
 
 #define MB	       (1 << 20)
+#define NOTED_RENAMES  1000
 #define STAGING_INODES 2 /* DIR.netssi and the mark of the swap */
 
 /* ---- the file system ---- */
@@ -136,6 +137,48 @@ static void check_features(const struct move_data *d, const char *dir, const str
 			    "extended attributes are lost, because the target's file system lacks them");
 }
 
+static uint64_t mount_of(const struct parent *p)
+{
+	struct statx sx;
+
+	return statx(AT_FDCWD, p->path, 0, STATX_MNT_ID, &sx) == 0 ? sx.stx_mnt_id : 0;
+}
+
+static void check_hard_links(const struct move_data *d, const char *dir, const struct parent *p,
+			     json_t *refusals)
+{
+	const char *linked = json_string_value(needs_of(d, dir, "linked_with"));
+	char reason[PATH_MAX + 128];
+	struct parent other;
+
+	if (!linked || *linked != '/')
+		return;
+	find_parent(linked, &other);
+	if (other.err || (other.st.st_dev == p->st.st_dev && mount_of(&other) == mount_of(p)))
+		return;
+	snprintf(reason, sizeof(reason),
+		 "this directory has hard links to files in %s, which is on another mount on the target node",
+		 linked);
+	move_refuse(refusals, dir, "put both directories on one mount there", reason);
+}
+
+/* The source adds the note's field "renames" to its estimate. */
+static void check_renames(const struct move_data *d, const char *dir, json_t *notes)
+{
+	json_t *entries = needs_of(d, dir, "top_entries");
+	const size_t index = json_array_size(notes);
+	char reason[160];
+
+	if (json_integer_value(entries) < NOTED_RENAMES || !data_mount_is(dir))
+		return;
+	snprintf(reason, sizeof(reason),
+		 "this directory is a mount point on the target node, so the freeze renames its %lld entries",
+		 json_integer_value(entries));
+	move_refuse(notes, dir, "pass a directory below the mount point to --data if downtime matters",
+		    reason);
+	json_object_set(json_array_get(notes, index), "renames", entries);
+}
+
 /* ---- the existing directory ---- */
 
 static void check_unused(json_t *refusals, const char *dir, const char *app)
@@ -221,7 +264,9 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 		if (check_writable(refusals, &p))
 			check_space(d, i, &p, refusals);
 		check_features(d, dir, &p, notes);
+		check_hard_links(d, dir, &p, refusals);
 		check_mount_point(refusals, dir);
+		check_renames(d, dir, notes);
 	}
 	check_linked_directories(refusals, d->files);
 }

@@ -62,6 +62,28 @@ static uint64_t frozen_memory(const struct move_source *s)
 	return left < s->memory ? left : s->memory;
 }
 
+/* The supervisor's check predicts the stream's work, and pre-copy measures it. */
+static uint64_t examined_data_files(const struct move_source *s, json_t *size)
+{
+	uint64_t files = s->data.used ? s->data.walked ?: count(size, "data_walked")
+				      : count(size, "data_files");
+	json_t *note;
+	size_t i;
+
+	json_array_foreach(json_object_get(s->checked, "notes"), i, note)
+	{
+		files += count(note, "renames");
+	}
+	return files;
+}
+
+static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
+{
+	if (!s->data.used)
+		return count(size, "data_bytes");
+	return (s->data.compared ?: count(size, "data_compared")) + s->data.left;
+}
+
 static struct freeze_time_work work_of(const struct move_source *s, json_t *size)
 {
 	uint64_t frozen = frozen_memory(s);
@@ -76,8 +98,8 @@ static struct freeze_time_work work_of(const struct move_source *s, json_t *size
 		.fast_path = field_true(s->checked, "fastpath") &&
 			     strcmp(s->netd->conf.connections, "criu") != 0,
 		.descriptors = count(size, "descriptors"),
-		.data_files = s->data.used ? s->data.walked : count(size, "data_files"),
-		.data_bytes = s->data.used ? s->data.compared + s->data.left : count(size, "data_bytes"),
+		.data_files = examined_data_files(s, size),
+		.data_bytes = read_data_bytes(s, size),
 		.data_sent = s->data.left,
 	};
 }

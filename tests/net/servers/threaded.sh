@@ -3,11 +3,11 @@
 # timeout: 1500
 # Verifies that more real servers, each with a different design, migrate repeatedly under load: Node.js
 # (processes share a listener), HAProxy (constant outgoing connections, no log file), Varnish (a worker that
-# exits on any anomaly), memcached (threads) and MariaDB (an 8 TB reservation and a data directory). Clients
+# exits on any anomaly), memcached (threads) and MariaDB (Linux AIO, an 8 TB reservation and a data directory). Clients
 # keep their connections and check every reply. Set PROGRAMS="varnish mariadb" MOVES=3 for a shorter run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer nodejs haproxy varnish memcached mariadb-server
-: "${PROGRAMS:=node haproxy varnish memcached mariadb}" "${MOVES:=9}"
+: "${PROGRAMS:=node haproxy varnish memcached mariadb}" "${MARIADB_MOVES:=${MOVES:-20}}" "${MOVES:=9}"
 . "$TEST_TOP/tests/net/support/programs.sh"
 cluster_up
 cluster_vip
@@ -152,15 +152,37 @@ memcached_moves()
 	end memcached
 }
 
+# InnoDB writes each changed page at once, so AIO requests are in flight at most freezes.
+mariadb_starts()
+{
+	on n1 ssi-run --detach --name mariadb --data /mnt/disk/mysql mariadbd --no-defaults --user=root --datadir=/mnt/disk/mysql \
+		--socket=/mnt/disk/mysql/socket --innodb-max-dirty-pages-pct=0 --innodb-log-file-size=16M
+	wait_for "port 3306" 60 port_open 3306
+}
+
 mariadb_moves()
 {
-	on n1 sh -c 'mkdir /srv/mysql && mariadb-install-db --user=root --datadir=/srv/mysql >/dev/null'
-	on n1 ssi-run --detach --name mariadb --data /srv/mysql mariadbd --no-defaults --user=root --datadir=/srv/mysql --socket=/srv/mysql/socket
-	wait_for "port 3306" 20 port_open 3306
-	on n1 mariadb -S /srv/mysql/socket -e 'create user test; grant all on test.* to test'
+	local node written
+	for node in n1 n2 n3; do
+		on $node sh -ec 'mkdir /mnt/disk; truncate -s 400M /var/tmp/disk; mkfs.ext4 -q /var/tmp/disk; mount -o loop /var/tmp/disk /mnt/disk'
+	done
+	on n1 sh -c 'mkdir /mnt/disk/mysql && mariadb-install-db --user=root --datadir=/mnt/disk/mysql --innodb-log-file-size=16M >/dev/null'
+	mariadb_starts
+	on n1 sh -c 'grep -qF "/[aio]" /proc/$(pgrep -x mariadbd)/maps' || fail "MariaDB does not use Linux AIO"
+	on n1 mariadb -S /mnt/disk/mysql/socket -e 'create user test; grant all on test.* to test'
 	asks mariadb mariadb 3306
-	round mariadb
+	is_tracked() { assert_eq "$(jq '.[0].data_compared_bytes < 1000000' "$TMP/move")" true "the files are tracked: $(cat "$TMP/move")"; }
+	MOVES=$MARIADB_MOVES round mariadb is_tracked
 	over
+	end mariadb
+
+	step "after a restart, the tables on disk are intact and have every row"
+	written=$(awk '{ print $2 }' "$TMP/mariadb.out")
+	mariadb_starts
+	sql() { on client mariadb -h $VIP -u test -NB --skip-ssl test -e "$1"; }
+	assert_eq "$(sql 'check table t0, t1, t2, t3 extended' | cut -f4 | xargs)" "OK OK OK OK"
+	assert_eq "$(sql 'select count(*) from (select * from t0 union all select * from t1 union all select * from t2
+		union all select * from t3) t')" "$written" "rows"
 	end mariadb
 }
 

@@ -22,31 +22,145 @@ for place in $PLACES; do
 	result '.bytes < 20000000' # the renamed file of 8 MB is sent once
 done
 
-step "files with shared mappings are compared"
+step "files with shared mappings are compared where their writes cannot be tracked"
 for place in $PLACES; do
 	migrate_tracked "$place" mappings
-	result '.data_compared_bytes == 900000 and .data_examined == 0'
+	result '.data_compared_bytes <= 900000 and .data_examined == 0'
 done
 
 full || exit 0
-step "after asynchronous I/O, and on other file systems, the freeze walks the tree"
-migrate_changing /mnt/ext4 asynchronous,ranges,mappings
+step "on a disk, the writes through a mapping are tracked"
+migrate_tracked /mnt/ext4 database
+result '.data_compared_bytes == 0 and .data_examined == 0'
+
+step "truncate() leads to a comparison of its own file only"
+for place in $PLACES; do
+	begin_changing "$place" truncations
+	on n1 kill -STOP "$(worker n1)" # so that the sender sees no intermediate size
+	change
+	on n1 kill -CONT "$(worker n1)"
+	on n1 mkdir "$D/mark"
+	finish_changing
+	result '.data_compared_bytes < 2000000'
+done
+
+# outsider FILE: a program outside the application maps the file at once, and writes to it at /run/write.
+outsider()
+{
+	on n1 python3 -uc 'import mmap, os, sys, time
+file = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0); file[9000] ^= 1; print("mapped")
+while not os.path.exists("/run/write"): time.sleep(0.05)
+file[9000:9007] = b"outside"; print("written")
+while os.path.exists("/run/write"): time.sleep(0.05)' "$1" >"$TMP/outsider" </dev/null &
+	outsider=$!
+	wait_for "the other program" 20 has mapped "$TMP/outsider"
+}
+
+step "another program writes through a mapping that is older or younger than the migration"
+for place in $PLACES; do
+	for age in older younger; do
+		file=$place/app$((apps + 1))/data/outside
+		on n1 sh -c "mkdir -p ${file%/*}; head -c 1M /dev/urandom >$file"
+		[ $age != older ] || outsider "$file"
+		begin_changing "$place" ranges
+		[ $age != younger ] || outsider "$file"
+		change
+		on n1 touch /run/write
+		wait_for "the write" 20 has written "$TMP/outsider"
+		finish_changing
+		on n2 grep -qa outside "$file"
+		on n1 rm /run/write
+		wait $outsider
+	done
+done
+
+step "another program gets the PID of an exited process of the application"
+on n1 sh -c "mkdir -p /mnt/ext4/app$((apps + 1))/data; head -c 1M /dev/zero >/mnt/ext4/app$((apps + 1))/data/rewritten"
+begin_changing /mnt/ext4 ranges
+on n1 python3 - "$D/rewritten" "$(on n1 pgrep -nf changes.py)" <<'END'
+import os, sys, time
+def child_with_pid(pid, work):
+    while True:
+        with open("/proc/sys/kernel/ns_last_pid", "w") as last:
+            last.write(str(pid - 1))
+        if os.fork() == 0:
+            os.getpid() == pid and work()
+            os._exit(0)
+        if os.wait()[0] == pid:
+            return
+def write_inside():
+    with open("/sys/fs/cgroup%s/cgroup.procs" % open("/proc/%s/cgroup" % sys.argv[2]).read().split("0::")[1].strip(), "w") as group:
+        group.write("0")
+    os.pwrite(fd, b"inside", 0)
+fd = os.open(sys.argv[1], os.O_WRONLY)
+child_with_pid(30000, write_inside)
+child_with_pid(30000, lambda: os.pwrite(fd, b"reused", 100000))
+# A close would be reported too.
+if os.fork() == 0:
+    os.closerange(0, 3)
+    time.sleep(1000)
+END
+change
+finish_changing
+
+step "after a call of io_uring, and on other file systems, the freeze walks the tree"
+migrate_changing /mnt/ext4 opaque,ranges,mappings
 result '.data_examined > 0'
 migrate_changing /mnt/ramfs mappings
 result '.data_examined > 0'
 
 step "... and compares a recent file whose ctime is unchanged, because a slow write may have ended meanwhile"
-D=/mnt/ext4/slow
+app=slow D=/mnt/ext4/slow
 on n1 sh -c "mkdir $D; head -c 4M /dev/urandom >$D/file"
-on n1 ssi-run --detach --name slow --data $D python3 -uc 'import ctypes, os, signal
-io_setup = 206 if os.uname().machine == "x86_64" else 0
-assert ctypes.CDLL(None).syscall(io_setup, 1, ctypes.byref(ctypes.c_ulong())) == 0
-print("ready"); signal.pause()'
-app=slow wait_for "the program" 60 printed ready
+on n1 ssi-run --detach --name slow --data $D python3 -uc 'import ctypes, time
+print("ready")
+while time.sleep(0.001) or ctypes.CDLL(None).syscall(426, -1, 0, 0, 0, 0, 0): pass'
+wait_for "the program" 60 printed ready
 sleep 1.1 # a younger timestamp is never trusted
 on n1 netctl migrate slow n2 -j >"$TMP/result"
 result ".data_compared_bytes == $((4 << 20))"
 stop slow
+
+step "--dry-run names the cause of a comparison, and includes it in the estimate"
+estimate() { on n1 netctl migrate "$1" n2 --dry-run -j | jq '.[0].estimated_parts.files'; }
+for place in /mnt/ramfs /mnt/tmpfs; do
+	app=noted D=$place/noted
+	on n1 sh -c "mkdir $D; : >$D/file"
+	on n1 ssi-run --detach --name $app --data $D python3 -uc 'import mmap, signal, sys
+file = open(sys.argv[1], "r+b"); file.truncate(40 << 20); memory = mmap.mmap(file.fileno(), 0); print("ready"); signal.pause()' $D/file
+	wait_for "the program" 60 printed ready
+	before=$(estimate $app)
+	on n1 dd if=/dev/urandom of=$D/file bs=1M count=40 conv=notrunc status=none
+	says 0 "note: $D: .*cannot be tracked on this file system, so the freeze .*compares 40 MB" n1 netctl migrate $app n2 --dry-run
+	assert [ "$(estimate $app)" -gt "$before" ]
+	stop $app
+	on n1 rm -r $D
+done
+
+step "... and does the same for the renames in a mount point on the target"
+D=/srv/many
+on n1 sh -c "mkdir $D; cd $D; seq 3000 | xargs touch"
+start n1 many
+before=$(estimate many)
+on n2 sh -c "mkdir $D; mount -t tmpfs none $D"
+says 0 "note: $D: .*the freeze renames its 3000 entries" n1 netctl migrate many n2 --dry-run
+assert [ "$(estimate many)" -gt "$before" ]
+stop many
+
+step "hard links between two data directories stay one file, in a migration and in a checkpoint"
+on n1 sh -c 'cd /srv; mkdir -p spool mail/new; echo first >spool/message; ln spool/message mail/new/message'
+on n1 ssi-run --detach --name mail --data /srv/spool --data /srv/mail sleep 1000
+on n2 sh -c 'mkdir /srv/mail; mount -t tmpfs none /srv/mail'
+says 1 '/srv/mail: n2: .*hard links to files in /srv/spool' n1 netctl migrate mail n2 --dry-run
+on n2 sh -c 'umount /srv/mail; rmdir /srv/mail'
+on n1 netctl migrate mail n2
+on n2 test /srv/spool/message -ef /srv/mail/new/message
+on n2 netctl checkpoint mail /var/tmp/mail
+ended mail n2
+on n2 rm /srv/mail/new/message
+on n2 netctl restart /var/tmp/mail
+on n2 test /srv/spool/message -ef /srv/mail/new/message
+stop mail
 
 step "reports that overflow their queue lead to a comparison"
 for kind in many-writes many-names; do
@@ -106,7 +220,7 @@ on n2 sh -c "cd $D; head -c 100K /dev/urandom | dd of=large bs=1K seek=5000 conv
 	fallocate -p -o 1M -l 1M large; truncate -s 1M shrinks; echo other >small; rm gone; echo new >new"
 old() { on n1 sh -c "cd $D.moved; stat -c '%n %s %Z' . *; sha256sum *"; }
 was=$(old)
-on n2 touch /run/shut
+on n2 sh -c 'rm -f /run/at-gate; touch /run/shut' # earlier applications have brought the file along
 on n1 netctl migrate returns n1 >/dev/null 2>&1 &
 wait_for "pre-copy" 30 on n2 test -e /run/at-gate
 on n1 netctl cancel returns

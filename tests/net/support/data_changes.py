@@ -9,9 +9,10 @@ these kinds once and prints "changed". No later write can therefore hide a chang
 import ctypes
 import mmap
 import os
-import struct
 import sys
 import time
+
+import aio
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.fallocate.argtypes = [ctypes.c_int, ctypes.c_int, ctypes.c_long, ctypes.c_long]
@@ -185,23 +186,76 @@ def unprotected(fd):
     ctypes.memmove(address, NEW, 100)
 
 
-@change("mappings")
-def truncated_by_name(fd):
+@change("truncations")
+def truncated_twice(fd):
     yield
-    os.truncate("truncated_by_name", 0)
-    os.truncate("truncated_by_name", SIZE)
+    os.truncate("truncated_twice", 0)
+    os.truncate("truncated_twice", SIZE + 1)
 
 
-@change("asynchronous")
+@change("truncations")
+def truncated_and_extended(fd):
+    os.symlink("truncated_and_extended", "alias")
+    yield
+    os.truncate("alias", 10)
+    os.pwrite(fd, b"x", SIZE - 1)
+
+
+@change("truncations")
+def truncated_by_reader(fd):
+    yield
+    os.open("truncated_by_reader", os.O_RDONLY | os.O_TRUNC)
+    os.pwrite(fd, b"x", SIZE - 1)
+
+
+@change("truncations")
+def bystander(fd):
+    os.write(fd, os.urandom(8 << 20))
+    yield
+    for length in 0, 5000, 0:
+        os.pwrite(fd, NEW, length)
+        os.truncate("foreign", length)
+
+
+@change("ranges")
 def submitted(fd):
-    setup, destroy, submit, get_events = (206, 207, 209, 208) if os.uname().machine == "x86_64" else (0, 1, 2, 4)
+    context = aio.setup()
     yield
-    context, data = ctypes.c_ulong(), ctypes.create_string_buffer(NEW)
-    request = ctypes.create_string_buffer(struct.pack("16xHhIQQq16x", 1, 0, fd, ctypes.addressof(data), 5000, 77))
-    assert libc.syscall(setup, 1, ctypes.byref(context)) == 0
-    assert libc.syscall(submit, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(request)))) == 1
-    assert libc.syscall(get_events, context, 1, 1, ctypes.create_string_buffer(32), None) == 1
-    assert libc.syscall(destroy, context) == 0
+    direct, appending = os.open("submitted", os.O_WRONLY | os.O_DIRECT), os.open("submitted", os.O_WRONLY | os.O_APPEND)
+    for to, offset in (fd, 77), (direct, 65536), (appending, 0):
+        aio.submit(context, aio.PWRITE, to, aio.page, offset)
+        assert aio.result(context) == len(aio.page)
+
+
+@change("ranges")
+def sparse(fd):
+    os.ftruncate(fd, 100 * SIZE)
+    yield
+    assert libc.fallocate(fd, 3, 8192, 8192) == 0
+    os.pwrite(fd, NEW, 1000)
+    os.pwrite(fd, NEW, 50 * SIZE)
+
+
+@change("database")
+def written_through_mapping(fd):
+    os.write(fd, os.urandom(8 << 20))
+    memory = mmap.mmap(fd, 8 << 20)
+    memory[9000] ^= 1  # this page is dirty when the migration begins
+    yield
+    memory[9000] ^= 1
+    if os.fork() == 0:
+        memory[5 << 20] ^= 1
+        os._exit(0)
+    os.wait()
+    memory.flush()
+    memory[7 << 20] ^= 1
+    yield
+
+
+@change("opaque")
+def entered(fd):
+    yield
+    libc.syscall(426, -1, 0, 0, 0, 0, 0)  # io_uring_enter()
 
 
 @change("many-writes")

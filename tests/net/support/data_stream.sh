@@ -10,6 +10,7 @@ data_stream_begin()
 	local node
 	for node in n1 n2; do
 		on $node sh -c 'cat >/var/tmp/changes.py' <"$TEST_TOP/tests/net/support/data_changes.py"
+		on $node sh -c 'cat >/var/tmp/aio.py' <"$TEST_TOP/tests/net/support/aio.py"
 		# shellcheck disable=SC2016
 		gate_criu $node '[ "$2" = swrk ] && (for round in /run/netssi/images/*/[0-9]*/; do
 			[ ! -d "$round" ] || [ -e "$round/inventory.img" ] || exit 1; done)'
@@ -23,9 +24,9 @@ provide()
 	for node in n1 n2; do
 		on $node sh -ec 'mkdir -p $0; ! mountpoint -q $0 || exit 0
 			case $0 in
-			*/tmpfs) mount -t tmpfs -o size=100M none $0 ;;
+			*/tmpfs) mount -t tmpfs -o size=200M none $0 ;;
 			*/ramfs) mount -t ramfs none $0 ;;
-			*/ext4) truncate -s 200M /var/tmp/ext4; mkfs.ext4 -q -b 4096 /var/tmp/ext4; mount -o loop /var/tmp/ext4 $0 ;;
+			*/ext4) truncate -s 400M /var/tmp/ext4; mkfs.ext4 -q -b 4096 /var/tmp/ext4; mount -o loop /var/tmp/ext4 $0 ;;
 			esac' "$1"
 	done
 }

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: GPL-2.0
+"""Single Linux AIO requests for the tests."""
+import ctypes
+import mmap
+import os
+import struct
+
+PWRITE, POLL = 1, 5
+SETUP, SUBMIT, GET_EVENTS = (206, 209, 208) if os.uname().machine == "x86_64" else (0, 2, 4)
+libc = ctypes.CDLL(None, use_errno=True)
+page = mmap.mmap(-1, 4096, flags=mmap.MAP_PRIVATE)  # aligned for O_DIRECT
+page.write(os.urandom(4096))
+
+
+def setup():
+    context = ctypes.c_ulong()
+    assert libc.syscall(SETUP, 1, ctypes.byref(context)) == 0
+    return context
+
+
+def submit(context, opcode, fd, buffer, offset=0):
+    """For POLL, `buffer` has the events."""
+    address, size = (buffer, 0) if opcode == POLL else (ctypes.addressof(ctypes.c_char.from_buffer(buffer)), len(buffer))
+    request = ctypes.create_string_buffer(struct.pack("16xHhIQQq16x", opcode, 0, fd, address, size, offset))
+    assert libc.syscall(SUBMIT, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(request)))) == 1
+
+
+def result(context):
+    """Waits for one completion. An interruption is a failure."""
+    event = ctypes.create_string_buffer(32)
+    assert libc.syscall(GET_EVENTS, context, 1, 1, event, None) == 1, os.strerror(ctypes.get_errno())
+    return struct.unpack("16xq8x", event)[0]

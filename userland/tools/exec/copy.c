@@ -194,17 +194,20 @@ static char *quoted(const char *word)
 	return b.data;
 }
 
-/* Returns a shell command that runs the script with one argument, on the node unless that is NULL. */
-static char *script_command(const char *node, const char *script, const char *argument)
+/* Returns a shell command that runs the script with one argument. */
+static char *script_command(const char *script, const char *argument)
 {
-	_free_ char *code = quoted(script), *word = quoted(argument), *name = NULL, *remote = NULL;
-	_free_ char *command = text("sh -c %s sh %s", code, word);
+	_free_ char *code = quoted(script), *word = quoted(argument);
 
-	if (!node)
-		return take_ptr(command);
-	name = quoted(node);
-	remote = quoted(command);
-	return text("ssi-rsh %s %s", name, remote);
+	return text("sh -c %s sh %s", code, word);
+}
+
+static char *remote_script_command(const char *node, const char *script, const char *argument)
+{
+	_free_ char *command = script_command(script, argument);
+	_free_ char *name = quoted(node), *word = quoted(command);
+
+	return text("ssi-rsh %s %s", name, word);
 }
 
 static const char **shell_command(const char *line)
@@ -218,8 +221,8 @@ static const char **shell_command(const char *line)
 const char **push_check_command(const struct push *p, const char *node)
 {
 	_free_ char *from = local_path(p->source), *to = remote_path(p->destination);
-	_free_ char *list = script_command(NULL, LIST_SOURCES, from);
-	_free_ char *find = script_command(node, FIND_CONFLICT, to);
+	_free_ char *list = script_command(LIST_SOURCES, from);
+	_free_ char *find = remote_script_command(node, FIND_CONFLICT, to);
 
 	return shell_command(text("%s | %s", list, find));
 }
@@ -228,8 +231,8 @@ const char **push_check_command(const struct push *p, const char *node)
 const char **get_check_command(const char *node, const char *source, const char *directory)
 {
 	_free_ char *from = remote_path(source), *top = local_path(directory), *to = text("%s/%s", top, node);
-	_free_ char *list = script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
-	_free_ char *find = script_command(NULL, FIND_CONFLICT, to);
+	_free_ char *list = remote_script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
+	_free_ char *find = script_command(FIND_CONFLICT, to);
 
 	return access(to, F_OK) < 0 ? NULL : shell_command(text("%s | %s", list, find));
 }

@@ -67,4 +67,5 @@ lacks /etc/gnutls <<<"$opened" || fail "GnuTLS reads the host's configuration"
 
 step "CRIU loads no plugin of the host"
 run ssi-run --detach --name app sleep 1d
+run netctl checkpoint app /var/lib/checkpoint --leave-running
 run netctl migrate app n2

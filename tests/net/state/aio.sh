@@ -11,7 +11,7 @@
 : "${SEED:=$RANDOM}" "${MOVES:=$(by_size 4 200 2000)}"
 cluster_up 2
 for node in n1 n2; do # with /run/fail, a restore fails at its last step
-	gate_criu $node false '[ ! -e /run/fail ] || [ -z "$SSI_EVENTS_LOAD" ] || ln -s "planted failure" "$SSI_EVENTS_LOAD/plugin-failure"'
+	gate_criu $node "$IN_DUMP" '[ ! -e /run/fail ] || [ -z "$SSI_EVENTS_LOAD" ] || ln -s "planted failure" "$SSI_EVENTS_LOAD/plugin-failure"'
 done
 cluster_vip 2
 long_lease
@@ -102,6 +102,44 @@ says 1 "1 of the application's Linux AIO requests did not complete" n1 netctl mi
 on n1 fsfreeze -u /mnt/ext4
 wait_for "the completion" 20 printed "completed 4096"
 on n1 netctl migrate $app n2
+
+stop $app
+
+# The disk serves its requests in order, so the read waits too. The sender reads a preallocated range without the disk.
+step "requests that complete long after pre-copy has seen them reach the target"
+app=late D=/mnt/upper/late
+on n1 sh -ec "mkdir $D /srv/marks; head -c 4K /dev/urandom >$D/table; fallocate -l 1M $D/table"
+on n1 netctl set verify off
+on n1 netctl set pause_ms 600000 # the requests are made while netd waits for CRIU
+on n1 ssi-run --detach --name $app --data $D --data /srv/marks python3 -uc 'import mmap, os, signal, sys; sys.path.append("/share"); import aio
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+memory = mmap.mmap(-1, 32 << 20, flags=mmap.MAP_PRIVATE); memory.write(b"x" * len(memory)); buffer = memoryview(memory)[:4096]
+fd, context = os.open(sys.argv[1], os.O_RDWR | os.O_DIRECT), aio.setup()
+print("ready"); signal.sigwait([signal.SIGUSR1])
+aio.submit(context, aio.PWRITE, fd, aio.page, 1 << 19); aio.submit(context, aio.PREAD, fd, buffer)
+aio.await_tracker(memoryview(memory)[-4096:]); aio.await_tracker(memoryview(memory)[-4096:]); print("submitted")
+print("completed", aio.result(context) + aio.result(context)); signal.sigwait([signal.SIGUSR1])
+table = open(sys.argv[1], "rb").read()
+print("read:", buffer == table[:4096], "written:", table[1 << 19:][:4096] == aio.page[:]); signal.pause()' $D/table
+wait_for "the program" 20 printed ready
+on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
+on n1 netctl migrate $app n2 >"$TMP/result" 2>&1 &
+move=$!
+wait_for "pre-copy" 60 on n1 test -e /run/at-gate
+on n1 sh -c 'sync -f /mnt/upper; fsfreeze -f /mnt/ext4'
+on n1 netctl signal $app USR1
+wait_for "the requests" 20 printed submitted
+for mark in 1 2; do
+	on n1 mkdir /srv/marks/$mark
+	wait_for "the sender" 30 on n2 test -e /srv/marks.netssi/copy/$mark
+done
+on n1 fsfreeze -u /mnt/ext4
+wait_for "the completions" 20 printed "completed 8192"
+on n1 rm /run/shut
+wait $move || fail "$(cat "$TMP/result")"
+on n1 netctl signal $app USR1
+wait_for "the comparison" 20 printed read:
+assert_eq "$(on n1 netctl logs $app | grep read:)" "read: True written: True"
 
 step "--dry-run refuses a target that has no room for the context"
 on n1 sh -c 'echo 1 >/run/limit; mount --bind /run/limit /proc/sys/fs/aio-max-nr'

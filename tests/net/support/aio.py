@@ -4,12 +4,25 @@ import ctypes
 import mmap
 import os
 import struct
+import time
 
-PWRITE, POLL = 1, 5
+PREAD, PWRITE, POLL = 0, 1, 5
 SETUP, SUBMIT, GET_EVENTS = (206, 209, 208) if os.uname().machine == "x86_64" else (0, 2, 4)
 libc = ctypes.CDLL(None, use_errno=True)
 page = mmap.mmap(-1, 4096, flags=mmap.MAP_PRIVATE)  # aligned for O_DIRECT
 page.write(os.urandom(4096))
+
+
+def address_of(buffer):
+    return ctypes.addressof(ctypes.c_char.from_buffer(buffer))
+
+
+def await_tracker(buffer):
+    """Changes a page, and waits until a round of the memory tracker has protected it again."""
+    buffer[0] ^= 1
+    with open("/proc/self/pagemap", "rb", 0) as pagemap:
+        while not int.from_bytes(os.pread(pagemap.fileno(), 8, address_of(buffer) // 4096 * 8), "little") >> 57 & 1:
+            time.sleep(0.01)
 
 
 def setup():
@@ -20,7 +33,7 @@ def setup():
 
 def submit(context, opcode, fd, buffer, offset=0):
     """For POLL, `buffer` has the events."""
-    address, size = (buffer, 0) if opcode == POLL else (ctypes.addressof(ctypes.c_char.from_buffer(buffer)), len(buffer))
+    address, size = (buffer, 0) if opcode == POLL else (address_of(buffer), len(buffer))
     request = ctypes.create_string_buffer(struct.pack("16xHhIQQq16x", opcode, 0, fd, address, size, offset))
     assert libc.syscall(SUBMIT, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(request)))) == 1
 

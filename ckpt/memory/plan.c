@@ -17,12 +17,45 @@ void plan_add(struct plan *plan, const struct plan_entry *entry)
 	plan->entry[plan->n++] = *entry;
 }
 
+void plan_free(struct plan *plan)
+{
+	free(plan->entry);
+	free(plan->by_pid);
+	*plan = (struct plan){0};
+}
+
+static int by_pid(const void *a, const void *b)
+{
+	const struct plan_entry *const *x = a, *const *y = b;
+
+	return ((*x)->pid > (*y)->pid) - ((*x)->pid < (*y)->pid);
+}
+
+static void index_processes(struct plan *plan)
+{
+	plan->by_pid = must(calloc(plan->n + 1, sizeof(*plan->by_pid)));
+	plan_each(e, plan)
+		if (e->kind == PLAN_PROCESS)
+			plan->by_pid[plan->processes++] = e;
+	qsort(plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid);
+}
+
 const struct plan_entry *plan_process(const struct plan *plan, int32_t pid)
 {
-	plan_each(e, plan)
-		if (e->kind == PLAN_PROCESS && e->pid == pid)
-			return e;
-	return NULL;
+	const struct plan_entry *key = &(struct plan_entry){.pid = pid};
+	const struct plan_entry **found =
+		plan->processes ? bsearch(&key, plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid)
+				: NULL;
+
+	return found ? *found : NULL;
+}
+
+bool plan_covers(const struct plan *plan, const struct plan_entry **range, uint64_t start, uint64_t end)
+{
+	for (; *range < plan->entry + plan->n && (*range)->kind == PLAN_RANGE; ++*range)
+		if (end <= (*range)->range.end)
+			return (*range)->range.start <= start;
+	return false;
 }
 
 static int32_t index_of(const struct plan *plan, int32_t pid)
@@ -34,6 +67,7 @@ static int32_t index_of(const struct plan *plan, int32_t pid)
 
 void plan_link_processes(struct plan *plan)
 {
+	index_processes(plan);
 	for (struct plan_entry *e = plan->entry; e < plan->entry + plan->n; e++) {
 		if (e->kind != PLAN_PROCESS)
 			continue;
@@ -56,6 +90,7 @@ int plan_load(struct plan *plan, int images)
 	int err = criu_image_load(images, MEMORY_PLAN_FILE, &data, &size);
 
 	*plan = (struct plan){(struct plan_entry *)data, err ? 0 : size / sizeof(*plan->entry), size};
+	index_processes(plan);
 	return err ?: size % sizeof(*plan->entry) ? -EPROTO : 0;
 }
 
@@ -72,7 +107,7 @@ static bool range_fits(const struct plan_entry *r, const struct plan_entry *proc
 	const uint64_t len = r->range.end - r->range.start;
 
 	return process && area->base && !area->segment && r->range.start < r->range.end &&
-	       process->process.carrier_size > MEMORY_HUGE &&
+	       process->process.carrier_size > MEMORY_HUGE && r->range.offset >= area->first * MEMORY_PAGE &&
 	       lies_within(r->range.offset, len, area->pages * MEMORY_PAGE) &&
 	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);
 }
@@ -106,22 +141,42 @@ static const struct plan_entry *linked(const struct plan *plan, int32_t index)
 										  : NULL;
 }
 
-static bool descends(const struct plan *plan, const struct plan_entry *p, const struct plan_entry *from)
+/* Returns false if the list has the process already. All additions of one process are consecutive. */
+static bool add_heir(struct plan_heirs *list, const struct plan_entry *process)
 {
-	for (size_t steps = 0; p && p != from && steps < plan->n; steps++)
-		p = linked(plan, p->process.parent);
-	return p == from;
+	if (list->n && list->process[list->n - 1] == process)
+		return false;
+	list->process =
+		grow(list->process, &list->size, list->n * sizeof(*list->process), sizeof(*list->process));
+	list->process[list->n++] = process;
+	return true;
 }
 
 /* CRIU creates an orphan through a helper, which is a child of the orphan's session leader if that exists. */
-bool plan_may_lead_to(const struct plan *plan, const struct plan_entry *child,
-		      const struct plan_entry *process)
+static void add_to_ancestors(const struct plan *plan, struct plan_heirs *heirs,
+			     const struct plan_entry *process)
 {
-	for (size_t steps = 0; process && steps < plan->n; steps++) {
-		if (!child || process == child ||
-		    descends(plan, linked(plan, process->process.session), child))
-			return true;
-		process = linked(plan, process->process.parent);
+	const struct plan_entry *ancestor = process;
+
+	for (size_t steps = 0; ancestor && steps < plan->n; steps++) {
+		const struct plan_entry *leader = linked(plan, ancestor->process.session);
+
+		add_heir(&heirs[ancestor - plan->entry], process);
+		while (leader && add_heir(&heirs[leader - plan->entry], process))
+			leader = linked(plan, leader->process.parent);
+		ancestor = linked(plan, ancestor->process.parent);
 	}
-	return false;
+}
+
+struct plan_heirs *plan_find_heirs(const struct plan *plan)
+{
+	struct plan_heirs *heirs = must(calloc(plan->n + 1, sizeof(*heirs)));
+
+	plan_each(p, plan) {
+		if (p->kind != PLAN_PROCESS || !p->process.carrier)
+			continue;
+		add_heir(&heirs[plan->n], p);
+		add_to_ancestors(plan, heirs, p);
+	}
+	return heirs;
 }

@@ -21,7 +21,7 @@
 
 enum plan_kind { PLAN_PROCESS = 1, PLAN_RANGE, PLAN_SEGMENT };
 
-/* PIDs are those of the images. The ranges of a process follow it, sorted by address. */
+/* PIDs are those of the images. The ranges of a process follow it, sorted by address. The segments come last. */
 struct plan_entry {
 	uint32_t kind;
 	union {
@@ -49,6 +49,8 @@ struct plan_entry {
 struct plan {
 	struct plan_entry *entry;
 	size_t n, size;
+	const struct plan_entry **by_pid; /* the processes, once the plan is loaded or linked */
+	size_t processes;
 };
 
 #define plan_each(e, plan) \
@@ -58,19 +60,31 @@ struct plan {
 	     r < (plan)->entry + (plan)->n && r->kind == PLAN_RANGE; r++)
 
 void plan_add(struct plan *plan, const struct plan_entry *entry);
+void plan_free(struct plan *plan);
 const struct plan_entry *plan_process(const struct plan *plan, int32_t pid);
+/*
+ * Returns true if a range of a process contains these addresses. `*range` begins as the entry after the process, and
+ * the addresses must ascend from call to call.
+ */
+bool plan_covers(const struct plan *plan, const struct plan_entry **range, uint64_t start, uint64_t end);
 /* Replaces the PIDs of parents and session leaders, so that following them needs no search. */
 void plan_link_processes(struct plan *plan);
 
-/* `images` is a directory fd. Both return 0 or -errno. The caller frees plan->entry in either case. */
+/* `images` is a directory fd. Both return 0 or -errno. The caller frees the plan in either case. */
 int plan_save(const struct plan *plan, int images);
 int plan_load(struct plan *plan, int images);
 
 /* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
 struct received_area;
 bool plan_fits(const struct plan *plan, const struct received_area *areas);
-/* Returns true if CRIU may create `process` through its child `child`, which is NULL for a helper. */
-bool plan_may_lead_to(const struct plan *plan, const struct plan_entry *child,
-		      const struct plan_entry *process);
+
+/* The processes with ranges that CRIU may create through one process, including that process itself. */
+struct plan_heirs {
+	const struct plan_entry **process;
+	size_t n, size;
+};
+
+/* Returns a list for each entry, and after these the list for a helper of CRIU. */
+struct plan_heirs *plan_find_heirs(const struct plan *plan);
 
 #endif

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 
 #include "ckpt/memory/stream.h"
 #include "userland/lib/kernel/write_tracking.h"
@@ -22,12 +23,13 @@ static int open_proc(pid_t pid, const char *name)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* Returns the end of the mapping that begins at `start`, or 0. */
-static uint64_t mapping_end(int maps, uint64_t start)
+/* Returns the mapping that contains `address` or follows it, or one without addresses. */
+static struct procmap_query mapping_from(int maps, uint64_t address)
 {
-	struct procmap_query query = {.size = sizeof(query), .query_addr = start};
+	struct procmap_query query = {
+		.size = sizeof(query), .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA, .query_addr = address};
 
-	return ioctl(maps, PROCMAP_QUERY, &query) == 0 && query.vma_start == start ? query.vma_end : 0;
+	return ioctl(maps, PROCMAP_QUERY, &query) == 0 ? query : (struct procmap_query){0};
 }
 
 bool protect_enable(int uffd, uint64_t features)
@@ -37,13 +39,20 @@ bool protect_enable(int uffd, uint64_t features)
 	return ioctl(uffd, UFFDIO_API, &api) == 0;
 }
 
-/* Registering a part of a mapping would split it, and mremap() fails across two mappings. */
-int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end)
+/*
+ * Registering a part of a mapping would split it, and mremap() fails across two mappings. The request therefore includes
+ * the lower half of the free addresses into which the mapping may be growing. New mappings take the upper ones.
+ */
+int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
 {
-	struct uffdio_register request = {{start, end - start}, UFFDIO_REGISTER_MODE_WP};
 	_close_ int maps = open_proc(pid, "maps");
+	const struct procmap_query now = mapping_from(maps, start);
+	const uint64_t next = limit > end ? mapping_from(maps, now.vma_end).vma_start : 0;
+	const uint64_t free_pages = next > now.vma_end ? (next - now.vma_end) / MEMORY_PAGE : 0;
+	struct uffdio_register request = {{start, now.vma_end - start + (free_pages + 1) / 2 * MEMORY_PAGE},
+					  UFFDIO_REGISTER_MODE_WP};
 
-	if (mapping_end(maps, start) != end)
+	if (now.vma_start != start || now.vma_end < end || now.vma_end > limit)
 		return -EAGAIN;
 	return ioctl(uffd, UFFDIO_REGISTER, &request) < 0 ? -errno : 0;
 }
@@ -76,10 +85,21 @@ int memory_open(pid_t pid)
 	return open_proc(pid, "mem");
 }
 
+bool memory_ignores_protection(void)
+{
+	_close_ int memory = memory_open(getpid());
+	void *page = mmap(NULL, MEMORY_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	const bool readable = pread(memory, &(char){0}, 1, (off_t)(uintptr_t)page) == 1;
+
+	munmap(page, MEMORY_PAGE);
+	return readable;
+}
+
 int pagemap_scan(int pagemap, uint64_t start, uint64_t end, struct pm_scan_arg query, pagemap_fn *fn,
 		 void *arg)
 {
 	struct page_region regions[REGIONS];
+	uint64_t pages = 0;
 
 	query.size = sizeof(query);
 	query.end = end;
@@ -90,15 +110,35 @@ int pagemap_scan(int pagemap, uint64_t start, uint64_t end, struct pm_scan_arg q
 
 		if (n < 0)
 			return -errno;
-		for (int i = 0; i < n; i++)
+		for (int i = 0; i < n; i++) {
 			fn(arg, &regions[i]);
+			pages += (regions[i].end - regions[i].start) / MEMORY_PAGE;
+		}
 		/* The kernel can report the end of an earlier internal batch. */
 		if (n && query.walk_end < regions[n - 1].end)
 			query.walk_end = regions[n - 1].end;
-		if (query.max_pages)
+		if (query.max_pages && pages >= query.max_pages)
 			break;
 	}
 	return 0;
+}
+
+static void count_pages(void *pages, const struct page_region *region)
+{
+	*(uint64_t *)pages += (region->end - region->start) / MEMORY_PAGE;
+}
+
+uint64_t pagemap_count(int pagemap, uint64_t start, uint64_t end, uint64_t enough)
+{
+	const struct pm_scan_arg query = {.max_pages = enough,
+					  .category_inverted = PAGE_IS_FILE,
+					  .category_mask = PAGE_IS_FILE,
+					  .category_anyof_mask = PAGE_EXISTS,
+					  .return_mask = PAGE_IS_WPALLOWED};
+	uint64_t pages = 0;
+
+	pagemap_scan(pagemap, start, end, query, count_pages, &pages);
+	return pages;
 }
 
 static void note_found(void *found, const struct page_region *region)

@@ -22,8 +22,11 @@
 bool protect_attach(pid_t pid, uint64_t features, int *fds, int n);
 bool protect_enable(int uffd, uint64_t features);
 
-/* Registers one mapping. Returns 0 or -errno, which is -EAGAIN if the mapping has other bounds by now. */
-int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end);
+/*
+ * Registers one mapping, which may have grown up to `limit`, where the next one begins. Returns 0 or -errno, which is
+ * -EAGAIN if the mapping has other bounds by now.
+ */
+int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
 /* Also protects the addresses that have no page, which allocates their page tables. */
 bool protect_all(int uffd, uint64_t start, uint64_t end);
 
@@ -31,9 +34,13 @@ bool protect_all(int uffd, uint64_t start, uint64_t end);
 int pagemap_open(pid_t pid);
 /* The same for its contents. */
 int memory_open(pid_t pid);
+/* Returns false if the kernel is configured so that such an fd cannot read a mapping without PROT_READ. */
+bool memory_ignores_protection(void);
 /* Returns false after an exit or an exec. Such an address space scans as unchanged. */
 bool pagemap_is_alive(int pagemap);
 bool pagemap_is_registered(int pagemap, uint64_t address);
+/* Counts the anonymous pages, up to `enough` unless that is 0. */
+uint64_t pagemap_count(int pagemap, uint64_t start, uint64_t end, uint64_t enough);
 /* Looks for pages that MADV_GUARD_INSTALL has replaced. */
 bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end);
 

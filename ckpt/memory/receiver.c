@@ -14,6 +14,7 @@
 #include "ckpt/images/compress.h"
 #include "ckpt/memory/page_hash.h"
 #include "ckpt/processes.h"
+#include "ckpt/memory/overcommit.h"
 #include "userland/lib/util/cleanup.h"
 
 #define BATCH_BYTES (MEMORY_BATCH * MEMORY_PAGE)
@@ -22,7 +23,7 @@
 struct receiver {
 	int stream, posix_dir;
 	struct memory_frame frame;
-	struct received_area *area; /* the one that the frame names */
+	struct received_area *areas, *area; /* all of them, and the one that the frame names */
 	struct memory_reply reply;
 	struct page_key key;
 	union {
@@ -30,6 +31,7 @@ struct receiver {
 		page_hash_t hash[MEMORY_BATCH];
 		struct memory_segment segment;
 		struct memory_link link;
+		struct memory_origin origin;
 		struct page_key key;
 		char byte[MEMORY_BATCH * sizeof(uint32_t) + BATCH_BYTES];
 	} payload;
@@ -104,6 +106,54 @@ static int create_private(struct receiver *r)
 	munmap(base + size, (size_t)(room + MEMORY_HUGE - base));
 	*r->area = (struct received_area){.pages = r->frame.count, .base = base};
 	return madvise(base, size, MADV_DONTFORK) < 0 ? cannot_store(r) : 0;
+}
+
+static bool has_private_pages(const struct received_area *area, uint32_t first, uint32_t count)
+{
+	return area->pages && !area->segment && first >= area->first &&
+	       (uint64_t)first + count <= area->pages;
+}
+
+/* mremap() extends the mapping itself. A second mapping beside it could not merge with it after a fork(). */
+static int grow_private(struct receiver *r)
+{
+	const struct received_area old = *r->area;
+	const uint64_t unused = old.first * MEMORY_PAGE;
+	int err;
+
+	if (!has_private_pages(&old, old.first, 0) || r->frame.count <= old.pages)
+		return malformed(r);
+	err = create_private(r);
+	if (!err &&
+	    mremap(old.base + unused, old.pages * MEMORY_PAGE - unused, r->frame.count * MEMORY_PAGE - unused,
+		   MREMAP_MAYMOVE | MREMAP_FIXED, r->area->base + unused) == MAP_FAILED)
+		return cannot_store(r);
+	if (err)
+		return err;
+	munmap(old.base, unused);
+	r->area->first = old.first;
+	return 0;
+}
+
+/* MREMAP_DONTUNMAP leaves the old area in one piece. */
+static int move_private(struct receiver *r)
+{
+	const struct memory_origin from = r->payload.origin;
+	const uint32_t pages = r->frame.count - r->frame.first;
+	int err;
+
+	if (r->frame.len != sizeof(from) || r->frame.first >= r->frame.count || from.area >= MEMORY_AREAS ||
+	    !has_private_pages(&r->areas[from.area], from.first, pages))
+		return malformed(r);
+	err = create_private(r);
+	if (err)
+		return err;
+	r->area->first = r->frame.first;
+	if (mremap(r->areas[from.area].base + from.first * MEMORY_PAGE, pages * MEMORY_PAGE,
+		   pages * MEMORY_PAGE, MREMAP_MAYMOVE | MREMAP_FIXED | MREMAP_DONTUNMAP,
+		   r->area->base + r->frame.first * MEMORY_PAGE) == MAP_FAILED)
+		return cannot_store(r);
+	return 0;
 }
 
 static int segment_result(struct receiver *r, int err)
@@ -273,6 +323,10 @@ static int apply(struct receiver *r)
 		return r->area->pages ? malformed(r) : create_private(r);
 	case MEMORY_SHARED:
 		return r->area->pages ? malformed(r) : create_shared(r);
+	case MEMORY_MOVE:
+		return r->area->pages ? malformed(r) : move_private(r);
+	case MEMORY_GROW:
+		return grow_private(r);
 	case MEMORY_KEY:
 		r->key = r->payload.key;
 		return r->frame.len == sizeof(r->key) ? 0 : malformed(r);
@@ -305,6 +359,8 @@ int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_
 
 	r->stream = stream;
 	r->posix_dir = posix_dir;
+	r->areas = areas;
+	r->reply.abilities = MEMORY_RESHAPES | (overcommit_is_allowed() ? MEMORY_OVERCOMMITS : 0);
 	while (!err && r->frame.type != MEMORY_END) {
 		err = transfer(r, &r->frame, sizeof(r->frame), POLLIN);
 		if (!err && (r->frame.area >= MEMORY_AREAS || r->frame.len > sizeof(r->payload)))

@@ -12,6 +12,7 @@
 
 struct received_area {
 	uint32_t pages; /* 0 if the area does not exist */
+	uint32_t first; /* private: the pages from this one on form a single mapping */
 	char *base;	/* a private mapping that children do not inherit, one of hugetlbfs, or NULL */
 	int file;	/* shared: its file; a memfd allows seals */
 	struct memory_segment *segment; /* NULL if the area is private */

@@ -177,6 +177,11 @@ bool segment_is_anonymous(const struct segment_file *s)
 							strcmp(s->description.name, ANONYMOUS_HUGE) == 0);
 }
 
+bool segment_has_descriptor(const struct segment_file *s)
+{
+	return s->description.kind != SEGMENT_SYSV && !segment_is_anonymous(s);
+}
+
 bool segment_is_outdated(const struct segment_file *s)
 {
 	struct stat st;

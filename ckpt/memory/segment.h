@@ -27,6 +27,7 @@ void segment_close(struct segment_file *s);
 
 /* Returns true if no descriptor refers to the segment, so that only its mappings can change it. */
 bool segment_is_anonymous(const struct segment_file *s);
+bool segment_has_descriptor(const struct segment_file *s);
 /* Returns true if the description is no longer right. */
 bool segment_is_outdated(const struct segment_file *s);
 /* Describes a file in /dev/shm as it is now. */

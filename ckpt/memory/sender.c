@@ -14,9 +14,11 @@
 #include "ckpt/images/compress.h"
 #include "userland/lib/util/cleanup.h"
 
-#define IO_TIMEOUT_MS 60000
-#define BUFFER_BYTES  (32 << 10)
-#define DENSE_PAGES   448 /* from this many pages on, the target uses a huge page */
+#define IO_TIMEOUT_MS  60000
+#define BUFFER_BYTES   (32 << 10)
+#define DENSE_PAGES    448 /* from this many pages on, the target uses a huge page */
+#define HEADROOM_SHARE 4   /* an area that grows gets a quarter more than it needs */
+#define SAMPLES	       8
 
 static struct {
 	int stream, err;
@@ -24,7 +26,8 @@ static struct {
 	const struct sender_hooks *hooks;
 	struct page_key key;
 	struct pack pack;
-	struct area *area[MEMORY_AREAS];
+	unsigned int abilities;
+	uint32_t areas, next_id, free_id[MEMORY_AREAS]; /* free_id has next_id - areas entries */
 	uint64_t bytes;
 	size_t buffered;
 	char buffer[BUFFER_BYTES];
@@ -77,13 +80,14 @@ static void read_reply(void)
 	struct memory_reply reply = {0};
 
 	for (size_t done = 0; done < sizeof(reply) && await(POLLIN);) {
-		ssize_t n = recv(out.stream, reply.error + done, sizeof(reply) - done, MSG_DONTWAIT);
+		ssize_t n = recv(out.stream, (char *)&reply + done, sizeof(reply) - done, MSG_DONTWAIT);
 
 		if (n > 0)
 			done += (size_t)n;
 		else if (n == 0 || errno != EAGAIN)
 			lost_target();
 	}
+	out.abilities = reply.abilities;
 	if (*reply.error)
 		sender_fail(-EREMOTEIO, "on the target node, %.*s", (int)sizeof(reply.error), reply.error);
 }
@@ -143,6 +147,11 @@ void sender_start(int stream, const struct sender_hooks *hooks)
 	put(&out.key, sizeof(out.key));
 }
 
+bool sender_target_has(enum memory_ability ability)
+{
+	return out.abilities & ability;
+}
+
 void sender_begin(uint64_t expected)
 {
 	out.expected = expected;
@@ -175,10 +184,7 @@ uint64_t sender_read_bytes(void)
 /* Only the parts that are written take memory. */
 static void *sparse(uint64_t size)
 {
-	void *at =
-		mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-
-	return at == MAP_FAILED ? NULL : at;
+	return mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 }
 
 static uint64_t bitmap_words(uint32_t bits)
@@ -215,60 +221,132 @@ static uint32_t next_bit(const uint64_t *map, uint32_t i, uint32_t end)
 
 /* ---- areas ---- */
 
-static uint64_t state_bytes(uint32_t pages)
+static uint64_t *extend_bitmap(uint64_t *old, uint32_t old_bits, uint32_t bits)
 {
-	return pages * sizeof(page_hash_t) + 3 * bitmap_words(pages) * sizeof(uint64_t);
+	uint64_t *map = must(calloc(bitmap_words(bits), sizeof(*map)));
+
+	if (old)
+		memcpy(map, old, bitmap_words(old_bits) * sizeof(*map));
+	free(old);
+	return map;
 }
 
-static struct area *area_new(uint64_t pages)
+static bool extend_state(struct area *a, uint64_t pages)
 {
-	struct area *a;
-	page_hash_t *state;
-	uint32_t id = 0;
+	const uint64_t size = pages * sizeof(*a->hash);
+	void *hash;
 
-	while (id < MEMORY_AREAS && out.area[id])
-		id++;
-	state = id < MEMORY_AREAS && pages <= MEMORY_AREA_PAGES ? sparse(state_bytes((uint32_t)pages)) : NULL;
-	if (!state)
+	if (pages > MEMORY_AREA_PAGES)
+		return false;
+	hash = a->hash ? mremap(a->hash, a->pages * sizeof(*a->hash), size, MREMAP_MAYMOVE) : sparse(size);
+	if (hash == MAP_FAILED)
+		return false;
+	a->hash = hash;
+	a->dirty = extend_bitmap(a->dirty, a->pages, (uint32_t)pages);
+	a->sent = extend_bitmap(a->sent, a->pages, (uint32_t)pages);
+	a->huge = extend_bitmap(a->huge, a->pages, (uint32_t)pages);
+	a->pages = (uint32_t)pages;
+	return true;
+}
+
+static struct area *area_new(int file, uint64_t pages)
+{
+	struct area a = {.file = file};
+
+	if (out.areas == MEMORY_AREAS || !extend_state(&a, pages))
 		return NULL;
-	a = out.area[id] = must(malloc(sizeof(*a)));
-	*a = (struct area){.id = id, .pages = (uint32_t)pages, .hash = state};
-	a->dirty = (uint64_t *)(state + pages);
-	a->sent = a->dirty + bitmap_words(a->pages);
-	a->huge = a->sent + bitmap_words(a->pages);
+	a.id = out.areas < out.next_id ? out.free_id[out.next_id - out.areas - 1] : out.next_id++;
+	out.areas++;
+	return memcpy(must(malloc(sizeof(a))), &a, sizeof(a));
+}
+
+static struct area *area_new_at(int memory, uint64_t start, uint64_t end)
+{
+	struct area *a = area_new(memory, (memory_huge_ceil(end) - memory_huge_floor(start)) / MEMORY_PAGE);
+
+	if (a)
+		a->base = a->floor = memory_huge_floor(start);
 	return a;
 }
 
 struct area *area_new_private(int memory, uint64_t start, uint64_t end)
 {
-	struct area *a = area_new((memory_huge_ceil(end) - memory_huge_floor(start)) / MEMORY_PAGE);
+	struct area *a = area_new_at(memory, start, end);
+
+	if (a)
+		put_frame(MEMORY_PRIVATE, a, 0, a->pages, 0);
+	return a;
+}
+
+static void forget_page(struct area *a, uint32_t i)
+{
+	set_bit(a->sent, i, false);
+	set_bit(a->huge, i / MEMORY_HUGE_PAGES, false);
+	a->hash[i] = 0;
+}
+
+struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64_t start, uint64_t end)
+{
+	struct area *a = sender_target_has(MEMORY_RESHAPES) ? area_new_at(from->file, start, end) : NULL;
+	uint32_t to;
 
 	if (!a)
 		return NULL;
-	a->file = memory;
-	a->base = memory_huge_floor(start);
-	put_frame(MEMORY_PRIVATE, a, 0, a->pages, 0);
+	a->floor = start;
+	to = area_page(a, start);
+	each_bit(i, from->sent, first, first + count) {
+		set_bit(a->sent, to + i - first, true);
+		a->hash[to + i - first] = from->hash[i];
+		forget_page(from, i);
+	}
+	put_frame(MEMORY_MOVE, a, to, to + count, sizeof(struct memory_origin));
+	put(&(struct memory_origin){from->id, first}, sizeof(struct memory_origin));
+	if (to + count < a->pages)
+		put_frame(MEMORY_GROW, a, 0, a->pages, 0);
 	return a;
+}
+
+bool area_cover(struct area *a, uint64_t start, uint64_t end)
+{
+	const uint64_t size = end - a->base;
+	const uint64_t headroom = sender_target_has(MEMORY_OVERCOMMITS) ? size / HEADROOM_SHARE : 0;
+
+	if (start < a->floor)
+		return false;
+	if (size <= a->pages * MEMORY_PAGE)
+		return true;
+	if (!sender_target_has(MEMORY_RESHAPES) ||
+	    !extend_state(a, memory_huge_ceil(size + headroom) / MEMORY_PAGE))
+		return false;
+	put_frame(MEMORY_GROW, a, 0, a->pages, 0);
+	return true;
 }
 
 struct area *area_new_shared(int file, const struct memory_segment *segment)
 {
-	struct area *a = area_new((segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
+	struct area *a = area_new(file, (segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
 
 	if (!a)
 		return NULL;
-	a->file = file;
 	a->is_shared = true;
 	put_frame(MEMORY_SHARED, a, 0, 0, sizeof(*segment));
 	put(segment, sizeof(*segment));
 	return a;
 }
 
+unsigned int area_count(void)
+{
+	return out.areas;
+}
+
 void area_drop(struct area *a)
 {
 	put_frame(MEMORY_DROP, a, 0, 0, 0);
-	out.area[a->id] = NULL;
-	munmap(a->hash, state_bytes(a->pages));
+	out.free_id[out.next_id - out.areas--] = a->id;
+	munmap(a->hash, a->pages * sizeof(*a->hash));
+	free(a->dirty);
+	free(a->sent);
+	free(a->huge);
 	free(a);
 }
 
@@ -296,11 +374,8 @@ void area_discard(struct area *a, uint32_t first, uint32_t end)
 	each_bit(i, a->dirty, first, end)
 		set_bit(a->dirty, i, false);
 	for (uint32_t i = first, from; (from = i = next_bit(a->sent, i, end)) < end;) {
-		for (; i < end && bit(a->sent, i); i++) {
-			set_bit(a->sent, i, false);
-			set_bit(a->huge, i / MEMORY_HUGE_PAGES, false);
-			a->hash[i] = 0;
-		}
+		for (; i < end && bit(a->sent, i); i++)
+			forget_page(a, i);
 		put_frame(MEMORY_ZERO, a, from, i - from, 0);
 	}
 }
@@ -349,6 +424,22 @@ static uint64_t read_batch(const struct area *a)
 	return failed;
 }
 
+unsigned int area_recognise(const struct area *a, uint32_t first, uint32_t count, uint64_t address)
+{
+	unsigned int found = 0;
+
+	for (uint64_t part = 0; part < SAMPLES; part++) {
+		const uint32_t end = first + (uint32_t)(count * (part + 1) / SAMPLES);
+		const uint32_t i = next_bit(a->sent, first + (uint32_t)(count * part / SAMPLES), end);
+
+		found += i < end && a->hash[i] &&
+			 pread(a->file, batch.page[0], MEMORY_PAGE,
+			       (off_t)(address + (i - first) * MEMORY_PAGE)) == MEMORY_PAGE &&
+			 page_hash(&out.key, batch.page[0]) == a->hash[i];
+	}
+	return found;
+}
+
 /* ---- sending pages ---- */
 
 static void put_pages(const struct area *a, uint32_t count)
@@ -377,7 +468,7 @@ static bool send_batch(struct area *a, bool keep)
 			continue;
 		set_bit(a->dirty, number, keep);
 		hash = page_hash(&out.key, batch.page[i]);
-		if (hash == a->hash[number])
+		if (hash == a->hash[number] && (!a->keeps_zeros || bit(a->sent, number)))
 			continue;
 		a->hash[number] = hash;
 		set_bit(a->sent, number, true);

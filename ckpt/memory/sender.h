@@ -17,8 +17,10 @@
 struct area {
 	uint32_t id, pages;
 	bool is_shared;
-	uint64_t base; /* private: the address of page 0 */
-	int file;      /* borrowed: the segment, or /proc/PID/mem */
+	bool keeps_zeros;	   /* pages of zeros are sent too, so that they take space on the target */
+	uint64_t base, floor;	   /* private: the address of page 0, and the lowest one that may be used */
+	unsigned int ranges, lost; /* private: the references of private_ranges.c */
+	int file;		   /* borrowed: the segment, or /proc/PID/mem */
 	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
 	uint64_t *dirty, *sent, *huge;
 	page_hash_t *hash;
@@ -30,6 +32,8 @@ struct sender_hooks {
 };
 
 void sender_start(int stream, const struct sender_hooks *hooks);
+/* The target's abilities are known after its first reply. */
+bool sender_target_has(enum memory_ability ability);
 /* Begins a round, in which `expected` bytes are read. */
 void sender_begin(uint64_t expected);
 /* Sends MEMORY_URGENT, MEMORY_SYNC or MEMORY_END, and waits for the reply to the last two. */
@@ -46,6 +50,11 @@ int sender_error(const char **text);
 /* Both return NULL if there are too many areas, or if the mapping is too large. */
 struct area *area_new_private(int memory, uint64_t start, uint64_t end);
 struct area *area_new_shared(int file, const struct memory_segment *segment);
+/* Returns a new private area for `start` to `end`, whose first `count` pages are taken from `from`, or NULL. */
+struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64_t start, uint64_t end);
+/* Extends a private area if necessary. Returns false if it cannot hold these addresses. */
+bool area_cover(struct area *a, uint64_t start, uint64_t end);
+unsigned int area_count(void);
 void area_drop(struct area *a);
 void area_link(const struct area *a, const struct memory_link *link);
 
@@ -61,6 +70,9 @@ void area_mark_sent(struct area *a);
 /* The pages contain zeros, or no longer matter. */
 void area_discard(struct area *a, uint32_t first, uint32_t end);
 uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end);
+
+/* Returns how many of a few samples of these pages the process now has from `address` on. */
+unsigned int area_recognise(const struct area *a, uint32_t first, uint32_t count, uint64_t address);
 
 /*
  * Reads the marked pages and sends those that differ. With `keep`, they stay marked. Returns false if a page

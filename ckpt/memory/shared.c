@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <search.h>
 #include <string.h>
 
 #include "ckpt/images/images.h"
@@ -46,13 +47,14 @@ struct view {
 
 /* An address space with registered views. */
 struct mapper {
-	struct mapper *next;
 	pid_t pid;
+	struct mapper *next;
 	int uffd, pagemap;
 };
 
 static struct segment *segments;
 static struct mapper *mappers;
+static void *mappers_by_pid;
 static uint64_t compared;
 static struct {
 	struct view *list;
@@ -101,6 +103,7 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 		segment_close(&fresh.file);
 		return NULL;
 	}
+	fresh.area->keeps_zeros = segment_has_descriptor(&fresh.file); /* they may have been preallocated */
 	view_events_raise(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
@@ -192,11 +195,9 @@ static bool list_views(const pid_t *pids, bool may_add)
 
 static struct mapper *find_mapper(pid_t pid)
 {
-	struct mapper *m = mappers;
+	struct mapper **m = tfind(&pid, &mappers_by_pid, tracker_by_pid);
 
-	while (m && m->pid != pid)
-		m = m->next;
-	return m;
+	return m ? *m : NULL;
 }
 
 static struct mapper *attach(pid_t pid)
@@ -211,7 +212,9 @@ static struct mapper *attach(pid_t pid)
 		return NULL;
 	}
 	fresh.pagemap = take_fd(pagemap);
-	return mappers = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
+	mappers = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
+	must(tsearch(mappers, &mappers_by_pid, tracker_by_pid));
+	return mappers;
 }
 
 static void forget_exited(void)
@@ -222,6 +225,7 @@ static void forget_exited(void)
 			continue;
 		}
 		*link = m->next;
+		tdelete(m, &mappers_by_pid, tracker_by_pid);
 		view_events_raise();
 		view_events_close(m->uffd);
 		close(m->pagemap);
@@ -241,7 +245,7 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 	_close_ int pagemap = pagemap_open(v->pid);
 
 	look_for_guards(v, pagemap, v->start, v->end);
-	return m && stage < STAGE_FROZEN && protect_register(m->uffd, v->pid, v->start, v->end) == 0 &&
+	return m && stage < STAGE_FROZEN && protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
 	       protect_all(m->uffd, v->start, v->end);
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The memory stream carries large mappings from the tracker on the source (tracker.h) to the receiver in the
- * target's CRIU (receiver.h). Both sides hold numbered areas: one for each private mapping, and one for each
- * shared memory segment. A new area contains zeros.
+ * target's CRIU (receiver.h). Both sides hold numbered areas: one for each run of adjacent private mappings, and
+ * one for each shared memory segment. A new area contains zeros.
  *
  * The stream is a sequence of frames in the byte order of the nodes. The receiver answers MEMORY_SYNC and
  * MEMORY_END, and reports its first error without being asked.
@@ -35,6 +35,19 @@ enum memory_frame_type {
 	MEMORY_SYNC,
 	MEMORY_END,
 	MEMORY_LINK, /* gives a file in /dev/shm its name; the payload is a struct memory_link */
+	/* The following frames need MEMORY_RESHAPES. */
+	MEMORY_GROW, /* extends a private area to `count` pages */
+	/*
+	 * Creates a private area of `count` pages, which is used only from `first` on. These pages are taken from the
+	 * struct memory_origin in the payload, where zeros replace them.
+	 */
+	MEMORY_MOVE,
+};
+
+/* A receiver of release 0.3 has none of these. */
+enum memory_ability {
+	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
+	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
 };
 
 struct memory_frame {
@@ -62,8 +75,13 @@ struct memory_link {
 	uint32_t mtime_ns, uid, gid, mode;
 };
 
+struct memory_origin {
+	uint32_t area, first;
+};
+
 struct memory_reply {
-	char error[256]; /* "" after success */
+	char error[255]; /* "" after success */
+	uint8_t abilities;
 };
 
 static inline uint64_t memory_huge_floor(uint64_t address)

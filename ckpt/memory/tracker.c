@@ -104,10 +104,10 @@ void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const 
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
 	segment_use_ipc_of(ipc_init);
-	private_start(flags_reader);
 	sender_start(stream, &for_sender);
 	sender_signal(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
+	private_start(flags_reader);
 }
 
 static uint64_t collect(enum tracker_stage stage)
@@ -214,7 +214,7 @@ static void write_plan(const char *images)
 	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
 	if (err)
 		sender_fail(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images, strerror(-err));
-	free(plan.entry);
+	plan_free(&plan);
 }
 
 static void last_round(void)

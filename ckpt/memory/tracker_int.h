@@ -18,6 +18,12 @@ enum tracker_stage {
 	STAGE_DUMPED,	/* CRIU has finished; only the code that it injected has run since the last round */
 };
 
+/* Compares two structures that begin with a PID, for tsearch(). */
+static inline int tracker_by_pid(const void *a, const void *b)
+{
+	return *(const pid_t *)a - *(const pid_t *)b;
+}
+
 /* tracker.c. Returns true for a child of vfork(). */
 bool tracker_borrows_memory(pid_t pid);
 
@@ -35,7 +41,7 @@ void private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
 uint64_t private_bytes(void);
-void private_start(unsigned int flags_reader_id);
+void private_start(unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
 void private_leave_forked(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */

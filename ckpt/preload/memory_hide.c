@@ -40,18 +40,11 @@ static struct {
 	size_t n, size;
 } hidden;
 
+/* A plan has only a limited number of segments. */
 static bool is_planned_segment(uint64_t device, uint64_t inode)
 {
-	plan_each(e, &plan)
-		if (e->kind == PLAN_SEGMENT && e->segment.device == device && e->segment.inode == inode)
-			return true;
-	return false;
-}
-
-static bool is_planned_range(const struct plan_entry *process, const struct procfs_map *map)
-{
-	plan_each_range(r, &plan, process)
-		if (r->range.start <= map->start && map->end <= r->range.end)
+	for (size_t i = plan.n; i-- && plan.entry[i].kind == PLAN_SEGMENT;)
+		if (plan.entry[i].segment.device == device && plan.entry[i].segment.inode == inode)
 			return true;
 	return false;
 }
@@ -90,11 +83,11 @@ static void put_carrier(FILE *to, const struct plan_entry *p)
 }
 
 /* The mapping is locked when its pages are in place. CRIU would fill it with zeros. */
-static uint64_t hide_mapping(const struct plan_entry *process, const struct procfs_map *map, uint64_t flags)
+static uint64_t hide_mapping(const struct plan_entry **range, const struct procfs_map *map, uint64_t flags)
 {
 	const bool is_private = map->perms[3] == 'p';
 
-	if (is_private ? !is_planned_range(process, map)
+	if (is_private ? !plan_covers(&plan, range, map->start, map->end)
 		       : !is_planned_segment(makedev(map->device >> 20, map->device & 0xfffff), map->inode))
 		return flags;
 	hidden.list = grow(hidden.list, &hidden.size, hidden.n * sizeof(struct span), sizeof(struct span));
@@ -114,6 +107,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct plan_entry *process)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	_fclose_ FILE *all_flags = open_flags(pid);
+	const struct plan_entry *range = process + 1;
 	bool owes_carrier = process->process.carrier;
 
 	while (all_flags && procfs_next_line(&maps)) {
@@ -131,7 +125,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct plan_entry *process)
 			owes_carrier = false;
 		}
 		fprintf(to, "%s\n", maps.line);
-		put_flags(to, hide_mapping(process, &map, vm.flags));
+		put_flags(to, hide_mapping(&range, &map, vm.flags));
 	}
 	if (owes_carrier)
 		put_carrier(to, process);
@@ -175,10 +169,26 @@ bool memory_open_smaps(int dir, const char *path, int *fd)
 
 /* ---- pages ---- */
 
+/* Returns the first hidden mapping that ends after `address`, or the end of the list. */
+static const struct span *hidden_after(uint64_t address)
+{
+	size_t low = 0, high = hidden.n;
+
+	while (low < high) {
+		const size_t middle = (low + high) / 2;
+
+		if (hidden.list[middle].end <= address)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return hidden.list + low;
+}
+
 /* Scans only the gaps between the hidden mappings. */
 static long scan_gaps(int pagemap, struct pm_scan_arg *whole)
 {
-	const struct span *next = hidden.list, *last = hidden.list + hidden.n;
+	const struct span *next = hidden_after(whole->start), *last = hidden.list + hidden.n;
 	uint64_t at = whole->start, found = 0;
 
 	for (; at < whole->end; at = next < last ? next->end : whole->end) {

@@ -5,7 +5,7 @@
  *
  * A private area is inherited along the forks that lead to its process. That process moves it into the carrier's
  * part of CRIU's region. When the restorer has finished, remote calls move each range over the empty mapping that
- * CRIU has created. memory_segments.c handles the shared areas.
+ * CRIU has created, and protect its parts (ckpt/memory/layout.h). memory_segments.c handles the shared areas.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -18,10 +18,12 @@
 #include <sys/ptrace.h>
 #include <sys/uio.h>
 
+#include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/images/images.h"
+#include "ckpt/memory/layout.h"
 #include "ckpt/memory/plan.h"
 #include "ckpt/memory/receiver.h"
 #include "ckpt/preload/memory.h"
@@ -36,6 +38,8 @@
 
 static struct received_area *areas; /* NULL without a memory stream */
 static struct plan plan;
+static struct plan_heirs *heirs;
+static struct layout layout;
 /* Shared with all children, and indexed like the plan: the address of a process's part of the region. */
 static uint64_t *placed;
 static const struct plan_entry *self; /* the process that this one becomes, or NULL */
@@ -68,7 +72,23 @@ static void load_plan(void)
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (placed == MAP_FAILED)
 		give_up("mmap");
+	heirs = plan_find_heirs(&plan);
 	segments_keep(&plan, areas);
+}
+
+/* CRIU reads the process tree before any image of a process. */
+static void prepare_restore(void)
+{
+	static bool prepared;
+
+	if (prepared)
+		return;
+	prepared = true;
+	if (areas)
+		load_plan();
+	errno = -layout_prepare(&layout, criu_get_image_dir(), &plan);
+	if (errno)
+		give_up("the images of the mappings");
 }
 
 void memory_opened(const char *path)
@@ -78,8 +98,8 @@ void memory_opened(const char *path)
 	/* The first image is a FIFO, which is written only after the end of the stream. */
 	if (!areas && strcmp(path, CKPT_FIRST) == 0 && getenv(MEMORY_STREAM_ENV))
 		receive();
-	else if (areas && !placed && strcmp(path, "pstree.img") == 0)
-		load_plan();
+	else if (strcmp(path, "pstree.img") == 0 && getenv(ADOPT_ENV))
+		prepare_restore();
 	else if (placed)
 		segments_opened(path);
 	errno = saved;
@@ -89,27 +109,31 @@ void memory_opened(const char *path)
 
 enum passing { PASS_BEFORE_FORK, PASS_IN_CHILD, PASS_IN_PARENT };
 
-static void pass_area(struct received_area *area, bool wanted, enum passing step)
+/* A process has an area if it is the last one in its line of forks to have inherited it. */
+static uint32_t generation, inherited_by[MEMORY_AREAS];
+
+static char *base_of(uint32_t area)
 {
-	if (!area->base)
+	return inherited_by[area] == generation ? areas[area].base : NULL;
+}
+
+static void pass_area(uint32_t area, enum passing step)
+{
+	if (!base_of(area))
 		return;
-	if (wanted)
-		madvise(area->base, area->pages * MEMORY_PAGE,
-			step == PASS_BEFORE_FORK ? MADV_DOFORK : MADV_DONTFORK);
-	else if (step == PASS_IN_CHILD)
-		area->base = NULL;
+	madvise(base_of(area), areas[area].pages * MEMORY_PAGE, step == PASS_BEFORE_FORK ? MADV_DOFORK : MADV_DONTFORK);
+	if (step == PASS_IN_CHILD)
+		inherited_by[area]++;
 }
 
 static void pass_areas(const struct plan_entry *child, enum passing step)
 {
-	plan_each(p, &plan) {
-		const bool has_ranges = p->kind == PLAN_PROCESS && p->process.carrier;
-		const bool wanted = has_ranges && plan_may_lead_to(&plan, child, p);
+	const struct plan_heirs *wanting = &heirs[child ? (size_t)(child - plan.entry) : plan.n];
 
-		plan_each_range(r, &plan, p)
-			if (has_ranges)
-				pass_area(&areas[r->area], wanted, step);
-	}
+	for (size_t i = 0; i < wanting->n; i++)
+		plan_each_range(r, &plan, wanting->process[i])
+			pass_area(r->area, step);
+	generation += step == PASS_IN_CHILD;
 }
 
 /* The restorer unmaps the areas in all other processes. If CRIU kept them, each write would copy a page. */
@@ -161,7 +185,7 @@ static bool fill_carrier(uint64_t part)
 {
 	plan_each_range(r, &plan, self) {
 		const uint64_t len = r->range.end - r->range.start;
-		char *base = areas[r->area].base;
+		char *base = base_of(r->area);
 
 		if (!base || mremap(base + r->range.offset, len, len, MOVE,
 				    (void *)(memory_huge_ceil(part) + r->range.slot)) == MAP_FAILED)
@@ -280,6 +304,21 @@ static int place_process(const struct plan_entry *p)
 	return (int)err ?: late;
 }
 
+static int protect_mappings(char error[CKPT_ERROR_MAX])
+{
+	struct remote r = {0};
+	long err = 0;
+	int late;
+
+	for (const struct layout_protection *p = layout.list; !err && p < layout.list + layout.n; p++)
+		err = remote_select(&r, p->pid) ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
+	late = remote_end(&r);
+	err = err ?: late;
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore the protection of a mapping: %s", strerror((int)-err));
+	return (int)err;
+}
+
 int memory_place(int images, char error[CKPT_ERROR_MAX])
 {
 	if (!placed && faccessat(images, MEMORY_PLAN_FILE, F_OK, 0) == 0) {
@@ -295,5 +334,5 @@ int memory_place(int images, char error[CKPT_ERROR_MAX])
 			return err;
 		}
 	}
-	return segments_check(images, error);
+	return protect_mappings(error) ?: segments_check(images, error);
 }

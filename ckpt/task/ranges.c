@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -22,11 +24,16 @@ static void keep_error(int *err, long result)
 		*err = (int)result;
 }
 
+/* Before Linux 6.11, a mapping can be found only by reading all those before it. */
 static long file_offset(const struct remote *r, const struct task_range *range)
 {
 	_procfs_ struct procfs maps = procfs_open(r->tid, "maps");
+	struct procmap_query query = {.size = sizeof(query), .query_addr = range->start};
 	struct procfs_map map;
 
+	if (maps.file && ioctl(fileno(maps.file), PROCMAP_QUERY, &query) == 0)
+		return query.vma_start == range->start && query.vma_end == range->end ? (long)query.vma_offset
+										      : -ENOENT;
 	while (procfs_next_map(&maps, &map))
 		if (map.start == range->start && map.end == range->end)
 			return (long)map.offset;

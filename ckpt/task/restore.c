@@ -129,8 +129,25 @@ static int correct_thread(struct restore *s, const struct task_thread *was)
 	return 0;
 }
 
-static int correct_range(struct restore *s, const struct task_range *was)
+/* Returns the range at `*next`, extended by the neighbours that need the same advice, as the stacks of threads do. */
+static struct task_range take_ranges(const struct restore *s, size_t *next)
 {
+	const __u32 singular = RANGE_LOCKED | RANGE_LOCKED_ON_FAULT | RANGE_FLOCK;
+	struct task_range all = s->was.range[(*next)++];
+
+	for (; *next < s->was.ranges && !(all.flags & singular) && !all.pkey && !all.policy; ++*next) {
+		const struct task_range *r = &s->was.range[*next];
+
+		if (r->pid != all.pid || r->start != all.end || r->flags != all.flags || r->pkey || r->policy)
+			break;
+		all.end = r->end;
+	}
+	return all;
+}
+
+static int correct_range(struct restore *s, size_t *next)
+{
+	const struct task_range joined = take_ranges(s, next), *was = &joined;
 	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
 	__u32 lacks = task_range_lacks(was, &s->is);
 	int err = lacks ? remote_select(&s->remote, was->pid) : 0;
@@ -163,8 +180,8 @@ static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
 	s->changed = s->was.undos > 0;
 	for (size_t i = 0; !err && i < s->was.threads; i++)
 		err = correct_thread(s, &s->was.thread[i]);
-	for (size_t i = 0; !err && i < s->was.ranges; i++)
-		err = correct_range(s, &s->was.range[i]);
+	for (size_t i = 0; !err && i < s->was.ranges;)
+		err = correct_range(s, &i);
 	for (size_t i = 0; !err && i < s->was.directories; i++)
 		err = enter_directory(&s->remote, &s->was.directory[i], error);
 	return err;

@@ -55,11 +55,12 @@ int madvise(void *at, size_t len, int advice)
 
 static void check_plan(const struct plan *plan, const struct received_area *areas)
 {
+	struct plan_heirs *heirs = plan_find_heirs(plan);
+
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS)
 			continue;
-		fuzz_check(plan_may_lead_to(plan, p, p));
-		plan_may_lead_to(plan, plan->entry, p);
+		fuzz_check(!p->process.carrier || heirs[p - plan->entry].n);
 		plan_each_range(r, plan, p) {
 			const volatile char *first = areas[r->area].base + r->range.offset;
 
@@ -67,6 +68,9 @@ static void check_plan(const struct plan *plan, const struct received_area *area
 			(void)first[r->range.end - r->range.start - 1];
 		}
 	}
+	for (size_t i = 0; i <= plan->n; i++)
+		free(heirs[i].process);
+	free(heirs);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

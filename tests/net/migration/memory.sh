@@ -49,8 +49,7 @@ done
 
 step "the setting memory selects CRIU's own path"
 ask 'do' write
-on n1 netctl set memory criu
-wait_get "$here" set '.[] | select(.key == "memory").value' criu
+use_path criu
 migrate
 assert_eq "$(result .memory_stream_bytes)" null "bytes in the memory stream"
 on n1 netctl set memory auto

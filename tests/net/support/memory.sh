@@ -5,6 +5,8 @@
 #
 #   memory_begin NAME MIB [ARG...]  start it on n1 with `ssi-run ARG...`, and connect to it for `ask`;
 #                                   HUGE=1 makes it use hugetlbfs
+#   program_begin NAME FILE ARG...  the same for split_memory.c or segments.py
+#   use_path auto|criu              change the setting `memory`
 #   memory_end                      make it exit
 #   migrate                         migrate it from $here to $there, swap the two, and let it check its memory
 #   result JQ-FILTER                extract a value from the result of that migration
@@ -20,6 +22,22 @@ memory_begin()
 	intact
 }
 
+program_begin()
+{
+	here=n1 there=n2
+	cp -u "$2" "$NETDIR/share"
+	on n1 ssi-run --detach --name "$1" "/share/${2##*/}" 7000 "${@:3}"
+	wait_get n1 'ports :7000' length 1 60
+	talk_to "$1" 7000
+	intact
+}
+
+use_path()
+{
+	on n1 netctl set memory "$1"
+	wait_get "$here" set '.[] | select(.key == "memory").value' "$1"
+}
+
 memory_end()
 {
 	on n1 netctl signal "$asked" KILL >/dev/null
@@ -29,7 +47,7 @@ memory_end()
 	wait "${CONTROL_PID-}" 2>/dev/null || :
 }
 
-intact() { assert_match "$(ask check)" '^ok [0-9]+$' "the program's memory"; }
+intact() { assert_match "$(ask check)" '^ok( [0-9]+)?$' "the program's memory"; }
 result() { jq -r ".[0] | $1" "$TMP/moved"; }
 streamed() { assert_eq "$(result ".memory_stream_bytes > $((3 * mib << 20))")" true "the memory was streamed"; }
 no_tracker() { ! on "$1" pgrep ssi-tracker >/dev/null; }

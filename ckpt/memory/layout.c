@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Finds the pieces that CRIU would restore as separate mappings. This file runs inside CRIU. See layout.h. */
+#include "ckpt/memory/layout.h"
+
+#include <sys/mman.h>
+
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/memory/mm_image.h"
+#include "ckpt/memory/overcommit.h"
+#include "ckpt/task/state.h"
+#include "userland/lib/util/grow.h"
+
+#define READ_WRITE	  (PROT_READ | PROT_WRITE)
+#define CHARGED_MAX_BYTES (1 << 20) /* of a piece that is made writable on a node without overcommit */
+
+enum pagemap_field { PAGEMAP_ADDRESS = 1, PAGEMAP_PAGES = 2, PAGEMAP_PAGES_64 = 5 };
+
+struct preparation {
+	struct layout *layout;
+	const struct plan *plan;
+	int images;
+	bool has_task_state; /* the images of the first releases lack it */
+	bool overcommits;
+	/* The rest belongs to the current process, and advances with the addresses. */
+	pid_t pid;
+	const struct plan_entry *range;
+	unsigned char *pagemap; /* it is loaded on demand */
+	struct rpc_reader unread;
+	uint64_t data_start, data_end;
+};
+
+static void begin_process(struct preparation *p, pid_t pid)
+{
+	const struct plan_entry *process = plan_process(p->plan, pid);
+
+	p->pid = pid;
+	p->range = process ? process + 1 : NULL;
+	free(take_ptr(p->pagemap));
+	p->unread = (struct rpc_reader){0};
+	p->data_start = p->data_end = 0;
+}
+
+static void protect_later(struct preparation *p, const struct mm_mapping *m)
+{
+	struct layout *l = p->layout;
+
+	l->list = grow(l->list, &l->size, l->n * sizeof(*l->list), sizeof(*l->list));
+	l->list[l->n++] = (struct layout_protection){p->pid, m->start, m->end, m->was.protection};
+}
+
+/* ---- the pages in the images ---- */
+
+/* CRIU reports a damaged image. */
+static void load_pagemap(struct preparation *p)
+{
+	struct rpc_reader file, head;
+	char name[32];
+	size_t size;
+
+	snprintf(name, sizeof(name), "pagemap-%d.img", p->pid);
+	if (criu_image_load(p->images, name, &p->pagemap, &size) < 0) {
+		p->pagemap = p->pagemap ?: must(malloc(1));
+		return;
+	}
+	file = (struct rpc_reader){p->pagemap, p->pagemap + size};
+	if (criu_image_begin(&file, CRIU_IMAGE_PAGEMAP) == 0 && criu_image_next(&file, &head) > 0)
+		p->unread = file;
+}
+
+static bool read_extent(struct preparation *p)
+{
+	struct rpc_reader entry;
+	uint64_t pages;
+
+	if (!p->pagemap)
+		load_pagemap(p);
+	if (p->unread.at == p->unread.end || criu_image_next(&p->unread, &entry) <= 0)
+		return false;
+	pages = criu_field(entry, PAGEMAP_PAGES_64).value ?: criu_field(entry, PAGEMAP_PAGES).value;
+	p->data_start = criu_field(entry, PAGEMAP_ADDRESS).value;
+	p->data_end = p->data_start + pages * (uint64_t)getpagesize();
+	return true;
+}
+
+static uint64_t data_bytes(struct preparation *p, const struct mm_mapping *m)
+{
+	uint64_t bytes = 0;
+
+	do {
+		const uint64_t start = p->data_start > m->start ? p->data_start : m->start;
+		const uint64_t end = p->data_end < m->end ? p->data_end : m->end;
+
+		bytes += start < end ? end - start : 0;
+	} while (p->data_end <= m->end && read_extent(p));
+	return bytes;
+}
+
+/* ---- the kinds of runs ---- */
+
+static bool is_writable(const struct mm_mapping *m)
+{
+	return m->was.protection & PROT_WRITE;
+}
+
+static bool has_inner_protection(const struct mm_mapping *run, size_t n)
+{
+	for (size_t i = 1; i + 1 < n; i++)
+		if (!is_writable(&run[i]))
+			return true;
+	return false;
+}
+
+/*
+ * CRIU does not make an empty piece writable while it fills the others, so such a piece separates them. Stacks and other
+ * sparse pieces stay separate, because together they would be filled with huge pages.
+ */
+static void bridge_empty_pieces(struct preparation *p, struct mm_mapping *run, size_t n)
+{
+	struct mm_mapping *full = NULL;
+
+	for (struct mm_mapping *m = run; m < run + n; m++) {
+		const uint64_t size = m->end - m->start, data = data_bytes(p, m);
+
+		if (!data && (p->overcommits || is_writable(m) || size <= CHARGED_MAX_BYTES))
+			continue;
+		while (full && data >= size / 2 && ++full < m)
+			if (!is_writable(full))
+				full->is.protection = READ_WRITE;
+		full = data >= size / 2 ? m : NULL;
+	}
+}
+
+/* CRIU creates a locked piece with MAP_LOCKED, which fills it before its neighbours exist. */
+static void defer_partial_locks(struct mm_mapping *run, size_t n)
+{
+	bool partial = false;
+
+	for (size_t i = 0; i < n; i++)
+		partial |= !(run[i].was.flags & MAP_LOCKED);
+	for (size_t i = 0; partial && i < n; i++)
+		run[i].is.flags &= ~(uint64_t)MAP_LOCKED;
+}
+
+/* The memory stream's areas are readable and writable. */
+static void prepare_anonymous(struct preparation *p, struct mm_mapping *run, size_t n)
+{
+	if (has_inner_protection(run, n))
+		bridge_empty_pieces(p, run, n);
+	for (struct mm_mapping *m = run; m < run + n; m++) {
+		const bool is_streamed = p->range && plan_covers(p->plan, &p->range, m->start, m->end);
+
+		if (m->was.protection != (is_streamed ? READ_WRITE : m->is.protection))
+			protect_later(p, m);
+	}
+}
+
+static void prepare_run(void *arg, pid_t pid, struct mm_mapping *run, size_t n)
+{
+	const uint64_t kind = run->status & ~(uint64_t)(MM_REGULAR | MM_HEAP);
+	struct preparation *p = arg;
+
+	if (pid != p->pid)
+		begin_process(p, pid);
+	if (p->has_task_state)
+		defer_partial_locks(run, n);
+	if (kind == MM_ANONYMOUS_PRIVATE)
+		prepare_anonymous(p, run, n);
+}
+
+int layout_prepare(struct layout *layout, int images, const struct plan *plan)
+{
+	struct preparation p = {layout, plan, images, faccessat(images, TASKS_FILE, F_OK, 0) == 0,
+				overcommit_is_allowed()};
+	const int err = mm_images_patch(images, prepare_run, &p);
+
+	free(p.pagemap);
+	return err;
+}

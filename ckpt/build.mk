@@ -11,7 +11,7 @@ ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
 	userland/lib/proto/local_services.c userland/lib/proto/streams.c)
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked_calls_find events/tracee events/vectors \
-	images/compress memory/layout memory/mm_image memory/plan memory/received_segment memory/receiver)
+	datadir/preallocated images/compress memory/layout memory/mm_image memory/plan memory/received_segment memory/receiver)
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)

@@ -14,6 +14,7 @@
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
+#include "ckpt/datadir/preallocated.h"
 #include "ckpt/images/images.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
@@ -26,6 +27,7 @@
 
 #define STREAMED    "data.streamed"
 #define SHM_ARCHIVE "shm.tar"
+#define SHM_SPACE   "shm.space"
 
 void data_archive(char *out, size_t size, const char *images, int i)
 {
@@ -192,6 +194,56 @@ static bool is_empty(const char *path)
 	return true;
 }
 
+/* `path` leads from /dev/shm to `name`, and ends with a slash unless it is empty. */
+static int save_shm_space(int images, int parent, const char *name, const char *path)
+{
+	dir_each(e, dir_open_at(parent, name)) {
+		_close_ int file = e.type == DT_REG ? data_open_regular(e.dir, e.name, O_RDONLY) : -1;
+		_free_ char *inner = NULL;
+		int err;
+
+		if (asprintf(&inner, "%s%s%s", path, e.name, e.type == DT_DIR ? "/" : "") < 0)
+			return -ENOMEM;
+		err = e.type == DT_DIR && strlen(inner) < PATH_MAX
+			      ? save_shm_space(images, e.dir, e.name, inner)
+		      : file >= 0 ? preallocated_save(images, SHM_SPACE, file, inner)
+				  : 0;
+		if (err)
+			return err;
+	}
+	return 0;
+}
+
+static int pack_shm_space(const char *images, char error[CKPT_ERROR_MAX])
+{
+	_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	const int err = save_shm_space(dir, AT_FDCWD, CKPT_SHM, "");
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot list the preallocated space in " CKPT_SHM
+			 ": %s; check the free space in %.800s",
+			 strerror(-err), images);
+	return err;
+}
+
+static int open_in_shm(void *shm, const char *name)
+{
+	return data_open_regular(*(int *)shm, name, O_WRONLY);
+}
+
+static int unpack_shm_space(const char *images, int shm, char error[CKPT_ERROR_MAX])
+{
+	_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	const int err = preallocated_restore(dir, SHM_SPACE, open_in_shm, &shm);
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX,
+			 "cannot preallocate the files in " CKPT_SHM ": %s; free some memory on that node",
+			 strerror(-err));
+	return err;
+}
+
 int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int omitted = -1;
@@ -202,7 +254,7 @@ int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
 	snprintf(archive, sizeof(archive), "%s/" CKPT_SHM_OMITTED, images);
 	omitted = open(archive, O_RDONLY | O_CLOEXEC);
 	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
-	return pack(archive, CKPT_SHM, omitted, images, error);
+	return pack(archive, CKPT_SHM, omitted, images, error) ?: pack_shm_space(images, error);
 }
 
 int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])
@@ -213,5 +265,6 @@ int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])
 	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
 	if (access(archive, F_OK) < 0)
 		return 0;
-	return unpack(archive, shm < 0 ? -errno : shm, CKPT_SHM, error);
+	return unpack(archive, shm < 0 ? -errno : shm, CKPT_SHM, error)
+		       ?: unpack_shm_space(images, shm, error);
 }

@@ -4,6 +4,7 @@
 #define SSI_CKPT_PRELOAD_MEMORY_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "ckpt/error.h"
 
@@ -14,6 +15,10 @@ bool memory_open_smaps(int dir, const char *path, int *fd);
 void memory_opened(const char *path);
 /* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
 int memory_place(int images, char error[CKPT_ERROR_MAX]);
+
+/* memory_space.c. `process` is the directory /proc/PID of a frozen process. Both return 0 or -errno. */
+int memory_space_save(int images, int process, pid_t pid);
+int memory_space_restore(int images, char error[CKPT_ERROR_MAX]);
 
 /* memory_segments.c, for memory_place.c. segments_keep() borrows its arguments. */
 struct plan;

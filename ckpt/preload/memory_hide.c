@@ -16,6 +16,7 @@
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
+#include "ckpt/criu/adopt.h"
 #include "ckpt/memory/plan.h"
 #include "ckpt/preload/hide.h"
 #include "ckpt/preload/memory.h"
@@ -147,15 +148,12 @@ static bool has_segments(void)
 	return plan.n && plan.entry[plan.n - 1].kind == PLAN_SEGMENT;
 }
 
-bool memory_open_smaps(int dir, const char *path, int *fd)
+static bool hide_pages(pid_t pid, int *fd)
 {
 	const struct plan_entry *process;
 
-	if (strcmp(path, "smaps") != 0 || !getenv(MEMORY_FLAGS_ENV))
-		return false;
-	hidden.pid = hide_process_of(dir, "");
+	hidden.pid = pid;
 	hidden.n = 0;
-	*fd = -1;
 	if (plan.n || plan_load(&plan, criu_get_image_dir()) == 0) {
 		process = plan_process(&plan, nested_pid_inner(hidden.pid));
 		if (!process || (!process->process.carrier && !has_segments()))
@@ -164,6 +162,22 @@ bool memory_open_smaps(int dir, const char *path, int *fd)
 	}
 	if (*fd < 0)
 		errno = EIO;
+	return true;
+}
+
+/* CRIU reads this file first when it dumps a process. */
+bool memory_open_smaps(int dir, const char *path, int *fd)
+{
+	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? hide_process_of(dir, "") : 0;
+	int err;
+
+	*fd = -1;
+	if (!pid || pid == getpid() || !criu_get_image_dir)
+		return false;
+	err = memory_space_save(criu_get_image_dir(), dir, pid);
+	if (!err)
+		return getenv(MEMORY_FLAGS_ENV) && hide_pages(pid, fd);
+	errno = -err;
 	return true;
 }
 

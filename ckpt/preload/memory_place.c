@@ -121,7 +121,8 @@ static void pass_area(uint32_t area, enum passing step)
 {
 	if (!base_of(area))
 		return;
-	madvise(base_of(area), areas[area].pages * MEMORY_PAGE, step == PASS_BEFORE_FORK ? MADV_DOFORK : MADV_DONTFORK);
+	madvise(base_of(area), areas[area].pages * MEMORY_PAGE,
+		step == PASS_BEFORE_FORK ? MADV_DOFORK : MADV_DONTFORK);
 	if (step == PASS_IN_CHILD)
 		inherited_by[area]++;
 }
@@ -311,11 +312,13 @@ static int protect_mappings(char error[CKPT_ERROR_MAX])
 	int late;
 
 	for (const struct layout_protection *p = layout.list; !err && p < layout.list + layout.n; p++)
-		err = remote_select(&r, p->pid) ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
+		err = remote_select(&r, p->pid)
+			      ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
 	late = remote_end(&r);
 	err = err ?: late;
 	if (err)
-		snprintf(error, CKPT_ERROR_MAX, "cannot restore the protection of a mapping: %s", strerror((int)-err));
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore the protection of a mapping: %s",
+			 strerror((int)-err));
 	return (int)err;
 }
 
@@ -334,5 +337,5 @@ int memory_place(int images, char error[CKPT_ERROR_MAX])
 			return err;
 		}
 	}
-	return protect_mappings(error) ?: segments_check(images, error);
+	return protect_mappings(error) ?: segments_check(images, error) ?: memory_space_restore(images, error);
 }

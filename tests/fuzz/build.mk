@@ -37,6 +37,9 @@ $(call fuzzer,rules,userland/lib/proto/app_rules.c,-ljansson)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/memory/plan.c \
 	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
+$(call fuzzer,layout,$(patsubst %,ckpt/memory/%.c,layout mm_image plan) ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
+	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
+$(call fuzzer,preallocated,ckpt/datadir/preallocated.c,)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
 	ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,page_counts,ckpt/criu/page_counts.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \

@@ -11,7 +11,7 @@ $(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/stor
 	ckpt/images/store_incremental.c ckpt/images/rounds.c ckpt/images/images.c ckpt/images/compress.c \
 	ckpt/images/crc32c.c,-ljansson -llz4)
 $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/root/volume.c \
-	ckpt/datadir/data.c $(wildcard ckpt/datadir/data_*.c),)
+	ckpt/datadir/data.c ckpt/datadir/preallocated.c $(wildcard ckpt/datadir/data_*.c),)
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,data_ranges_test,tests/unit/ckpt/data_ranges_test.cc ckpt/datastream/file.c ckpt/datastream/attributes.c \
 	ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c,)

@@ -36,7 +36,7 @@ uint64_t private_eligible_bytes(pid_t pid, bool may_share)
 {
 	const uint64_t bytes = (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
 
-	if (bytes < PROCESS_MIN_BYTES || tracker_borrows_memory(pid))
+	if (bytes < PROCESS_MIN_BYTES || procfs_stat(pid).state == 'T' || tracker_borrows_memory(pid))
 		return 0;
 	return !may_share || proportional_bytes(pid) >= bytes / 4 * 3 ? bytes : 0;
 }

@@ -118,7 +118,8 @@ static const struct range *find_overlap(const struct ranges *in, size_t *next, c
 }
 
 /* Adds the parts of `r` that `others` do not have in the same area to `parts`. */
-static void add_uncovered(struct ranges *parts, const struct range *r, const struct ranges *others, size_t *next)
+static void add_uncovered(struct ranges *parts, const struct range *r, const struct ranges *others,
+			  size_t *next)
 {
 	struct range part = *r;
 
@@ -177,7 +178,8 @@ struct run {
 
 static struct run run_of(const struct ranges *all, struct range *first, struct range *last)
 {
-	return (struct run){first, last, first > all->list && first[-1].end == first->start ? first - 1 : NULL,
+	return (struct run){first, last,
+			    first > all->list && first[-1].end == first->start ? first - 1 : NULL,
 			    last + 1 < all->list + all->n && last[1].start == last->end ? last + 1 : NULL};
 }
 
@@ -230,27 +232,30 @@ static void follow_moves(const struct process *p, struct ranges *found)
 		return;
 	qsort(vanished.list, vanished.n, sizeof(struct range), by_falling_size);
 	each_range(r, found) {
-		const struct range *v = r->area || size_of(r) < LARGE_BYTES ? NULL : find_origin(&vanished, r);
+		const struct range *v = r->area || size_of(r) < LARGE_BYTES ? NULL
+									    : find_origin(&vanished, r);
 		const struct run alone = run_of(found, r, r);
 
 		if (!v || (v->start == r->start && v->area->ranges)) /* it has not moved */
 			continue;
 		r->uffd = unused_uffd(&alone);
-		r->area = area_move(v->area, area_page(v->area, v->start), common_pages(v, r), r->start, r->end);
+		r->area = area_move(v->area, area_page(v->area, v->start), common_pages(v, r), r->start,
+				    r->end);
 	}
 	free(vanished.list);
 }
 
 static bool is_sparse(int pagemap, const struct range *r)
 {
-	const uint64_t needed =
-		size_of(r) > SPARSE_MAX_BYTES ? size_of(r) / MEMORY_PAGE / SPARSE_MAX_RATIO : RESIDENT_MIN_PAGES;
+	const uint64_t needed = size_of(r) > SPARSE_MAX_BYTES ? size_of(r) / MEMORY_PAGE / SPARSE_MAX_RATIO
+							      : RESIDENT_MIN_PAGES;
 
-	return size_of(r) > LARGE_BYTES && pagemap_count(pagemap, r->start, r->end, needed) < needed;
+	return size_of(r) > LARGE_BYTES && !pagemap_has_pages(pagemap, r->start, r->end, needed);
 }
 
 /* Collects the adjacent ranges without an area. Returns false if `first` is not one, or exceeds the budget. */
-static bool find_run(struct run *run, int pagemap, const struct ranges *all, struct range *first, uint64_t budget)
+static bool find_run(struct run *run, int pagemap, const struct ranges *all, struct range *first,
+		     uint64_t budget)
 {
 	struct range *r = first;
 	uint64_t sparse_bytes = 0;
@@ -274,7 +279,7 @@ static bool deserves_area(int pagemap, const struct range *whole, unsigned int a
 	const uint64_t needed = areas < MEMORY_AREAS / 4 * 3 ? RESIDENT_MIN_PAGES : SCARCE_MIN_PAGES;
 
 	return areas < MEMORY_AREAS && size_of(whole) >= LARGE_BYTES &&
-	       pagemap_count(pagemap, whole->start, whole->end, needed) >= needed;
+	       pagemap_has_pages(pagemap, whole->start, whole->end, needed);
 }
 
 /* A small addition waits, because a registered heap would continue in yet another mapping after each round. */
@@ -319,7 +324,8 @@ static uint64_t first_uncovered(const struct range *r, const struct ranges *old,
 }
 
 /* A mapping that has changed meanwhile keeps its area, and the next update registers it. */
-static struct ranges register_ranges(const struct process *p, const struct ranges *found, enum tracker_stage stage)
+static struct ranges register_ranges(const struct process *p, const struct ranges *found,
+				     enum tracker_stage stage)
 {
 	struct ranges now = {0};
 	size_t next = 0;
@@ -332,7 +338,8 @@ static struct ranges register_ranges(const struct process *p, const struct range
 		err = r->is_registered ? 0 : register_range(p, r);
 		r->new_from = r->is_registered ? first_uncovered(r, &p->ranges, &next) : r->start;
 		r->unreadable |= err && (err != -EAGAIN || stage == STAGE_FROZEN);
-		if (stage == STAGE_FROZEN && r->new_from < r->end) /* a failed read would come after the plan */
+		if (stage == STAGE_FROZEN &&
+		    r->new_from < r->end) /* a failed read would come after the plan */
 			r->unreadable |= pagemap_has_guard(p->pagemap, r->new_from, r->end);
 		add_range(&now, *r);
 	}
@@ -398,4 +405,34 @@ void ranges_leave_to_criu(struct process *p, bool all)
 	replace_ranges(p, kept);
 	drop_lost(p);
 	p->is_left_to_criu = all;
+}
+
+/* ---- the forecast ---- */
+
+uint64_t ranges_forecast_left(struct ranges_forecast *f, pid_t pid)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_close_ int pagemap = pagemap_open(pid);
+	struct ranges found = {0};
+	struct procfs_map map;
+	uint64_t pages = 0;
+
+	while (procfs_next_map(&maps, &map))
+		if (is_anonymous(&map))
+			add_range(&found, (struct range){map.start, map.end});
+		else if (map.perms[1] == 'w' && map.perms[3] == 'p')
+			pages += pagemap_count_data(pagemap, map.start, map.end);
+	each_range(r, &found) {
+		struct run run = {r, r};
+		const bool is_run = find_run(&run, pagemap, &found, r, SPARSE_MAX_BYTES - f->sparse_bytes);
+		const struct range whole = {r->start, run.last->end};
+
+		if (is_run && deserves_area(pagemap, &whole, f->areas))
+			*f = (struct ranges_forecast){f->areas + 1, f->sparse_bytes + run.sparse_bytes};
+		else
+			pages += pagemap_count_data(pagemap, whole.start, whole.end);
+		r = run.last;
+	}
+	free(found.list);
+	return pages * MEMORY_PAGE;
 }

@@ -49,4 +49,13 @@ void ranges_update(struct process *p, enum tracker_stage stage);
 /* Gives up the unreadable ranges, or all of them. */
 void ranges_leave_to_criu(struct process *p, bool all);
 
+/* What the processes so far would use up. */
+struct ranges_forecast {
+	unsigned int areas;
+	uint64_t sparse_bytes;
+};
+
+/* Returns the bytes of a process's private pages that would get no area. This needs no tracker. */
+uint64_t ranges_forecast_left(struct ranges_forecast *f, pid_t pid);
+
 #endif

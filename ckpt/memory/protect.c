@@ -26,8 +26,9 @@ static int open_proc(pid_t pid, const char *name)
 /* Returns the mapping that contains `address` or follows it, or one without addresses. */
 static struct procmap_query mapping_from(int maps, uint64_t address)
 {
-	struct procmap_query query = {
-		.size = sizeof(query), .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA, .query_addr = address};
+	struct procmap_query query = {.size = sizeof(query),
+				      .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA,
+				      .query_addr = address};
 
 	return ioctl(maps, PROCMAP_QUERY, &query) == 0 ? query : (struct procmap_query){0};
 }
@@ -128,11 +129,20 @@ static void count_pages(void *pages, const struct page_region *region)
 	*(uint64_t *)pages += (region->end - region->start) / MEMORY_PAGE;
 }
 
-uint64_t pagemap_count(int pagemap, uint64_t start, uint64_t end, uint64_t enough)
+bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages)
 {
-	const struct pm_scan_arg query = {.max_pages = enough,
-					  .category_inverted = PAGE_IS_FILE,
-					  .category_mask = PAGE_IS_FILE,
+	const struct pm_scan_arg query = {
+		.max_pages = pages, .category_anyof_mask = PAGE_EXISTS, .return_mask = PAGE_IS_WPALLOWED};
+	uint64_t found = 0;
+
+	pagemap_scan(pagemap, start, end, query, count_pages, &found);
+	return found >= pages;
+}
+
+uint64_t pagemap_count_data(int pagemap, uint64_t start, uint64_t end)
+{
+	const struct pm_scan_arg query = {.category_inverted = PAGE_IS_FILE | PAGE_IS_PFNZERO,
+					  .category_mask = PAGE_IS_FILE | PAGE_IS_PFNZERO,
 					  .category_anyof_mask = PAGE_EXISTS,
 					  .return_mask = PAGE_IS_WPALLOWED};
 	uint64_t pages = 0;

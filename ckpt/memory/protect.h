@@ -39,8 +39,10 @@ bool memory_ignores_protection(void);
 /* Returns false after an exit or an exec. Such an address space scans as unchanged. */
 bool pagemap_is_alive(int pagemap);
 bool pagemap_is_registered(int pagemap, uint64_t address);
-/* Counts the anonymous pages, up to `enough` unless that is 0. */
-uint64_t pagemap_count(int pagemap, uint64_t start, uint64_t end, uint64_t enough);
+/* Returns true if at least `pages` pages exist. */
+bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages);
+/* Counts the pages that a dump would copy. */
+uint64_t pagemap_count_data(int pagemap, uint64_t start, uint64_t end);
 /* Looks for pages that MADV_GUARD_INSTALL has replaced. */
 bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end);
 

@@ -12,6 +12,7 @@
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
+#include <time.h>
 
 #include "userland/lib/util/cleanup.h"
 
@@ -52,7 +53,7 @@ static bool starts_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-static dev_t map_device(const struct procfs_map *map)
+dev_t segment_device_of(const struct procfs_map *map)
 {
 	return makedev(map->device >> 20, map->device & 0xfffff);
 }
@@ -61,10 +62,10 @@ enum segment_kind segment_kind_of(const struct procfs_map *map)
 {
 	if (map->perms[3] != 's')
 		return 0;
-	if (map_device(map) == posix_device)
+	if (segment_device_of(map) == posix_device)
 		return SEGMENT_POSIX;
 	if (starts_with(map->path, SYSV))
-		return posix_dir >= 0 && map_device(map) == memfd_device ? SEGMENT_SYSV : 0;
+		return posix_dir >= 0 && segment_device_of(map) == memfd_device ? SEGMENT_SYSV : 0;
 	if (starts_with(map->path, MEMFD) || strcmp(map->path, ANONYMOUS DELETED) == 0 ||
 	    strcmp(map->path, ANONYMOUS_HUGE DELETED) == 0)
 		return SEGMENT_MEMFD;
@@ -74,7 +75,7 @@ enum segment_kind segment_kind_of(const struct procfs_map *map)
 /* The inode of a System V segment is its ID, which a memfd on the same device may have too. */
 bool segment_is_mapped_by(const struct segment_file *s, const struct procfs_map *map)
 {
-	return s->st.st_ino == map->inode && s->st.st_dev == map_device(map) &&
+	return s->st.st_ino == map->inode && s->st.st_dev == segment_device_of(map) &&
 	       s->description.kind == segment_kind_of(map);
 }
 
@@ -112,28 +113,40 @@ static bool describe_posix(struct segment_file *s, const char *path)
 	return !strpbrk(s->description.name, "\n\r\t\v\f \\") && is_plain_file(s);
 }
 
+static int open_ipc(pid_t pid)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", pid);
+	return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+static bool shmctl_in(int ipc, int id, int command, void *result)
+{
+	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
+	bool found;
+
+	if (own < 0 || setns(ipc, CLONE_NEWIPC) < 0)
+		return false;
+	found = shmctl(id, command, result) >= 0;
+	setns(own, CLONE_NEWIPC);
+	return found;
+}
+
 /* IPC_RMID changes the key. */
 static bool read_key(const struct segment_file *s, int32_t *key)
 {
-	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
 	struct shmid_ds status;
-	bool found;
+	const bool found = shmctl_in(s->ipc, (int)s->st.st_ino, IPC_STAT, &status) &&
+			   status.shm_segsz == (size_t)s->st.st_size;
 
-	if (own < 0 || setns(s->ipc, CLONE_NEWIPC) < 0)
-		return false;
-	found = shmctl((int)s->st.st_ino, IPC_STAT, &status) == 0 &&
-		status.shm_segsz == (size_t)s->st.st_size;
-	setns(own, CLONE_NEWIPC);
 	*key = found ? status.shm_perm.__key : 0;
 	return found;
 }
 
 static bool describe_sysv(struct segment_file *s, pid_t pid)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", pid);
-	s->ipc = open(path, O_RDONLY | O_CLOEXEC);
+	s->ipc = open_ipc(pid);
 	return read_key(s, &s->description.key);
 }
 
@@ -171,15 +184,48 @@ void segment_close(struct segment_file *s)
 	close_fd(&s->ipc);
 }
 
-bool segment_is_anonymous(const struct segment_file *s)
+uint64_t segment_named_bytes(pid_t pid)
 {
-	return s->description.kind == SEGMENT_MEMFD && (strcmp(s->description.name, ANONYMOUS) == 0 ||
-							strcmp(s->description.name, ANONYMOUS_HUGE) == 0);
+	_close_ int ipc = posix_dir < 0 ? -1 : open_ipc(pid);
+	struct shm_info sysv = {0};
+	struct statfs fs;
+
+	if (ipc < 0 || fstatfs(posix_dir, &fs) < 0)
+		return 0;
+	shmctl_in(ipc, 0, SHM_INFO, &sysv);
+	return (fs.f_blocks - fs.f_bfree) * (uint64_t)fs.f_bsize +
+	       (sysv.shm_rss + sysv.shm_swp) * (uint64_t)getpagesize();
 }
 
 bool segment_has_descriptor(const struct segment_file *s)
 {
-	return s->description.kind != SEGMENT_SYSV && !segment_is_anonymous(s);
+	if (s->description.kind != SEGMENT_MEMFD)
+		return s->description.kind == SEGMENT_POSIX;
+	return strcmp(s->description.name, ANONYMOUS) != 0 &&
+	       strcmp(s->description.name, ANONYMOUS_HUGE) != 0;
+}
+
+/*
+ * The kernel notes the second in which it has last added and removed a mapping. A change is certain to show only if
+ * that second had passed at the previous look.
+ */
+bool segment_may_have_other_views(struct segment_file *s, unsigned int views)
+{
+	const time_t now = time(NULL);
+	struct shmid_ds status;
+	bool is_quiet;
+
+	if (s->description.kind != SEGMENT_SYSV)
+		return false;
+	if (!shmctl_in(s->ipc, (int)s->st.st_ino, IPC_STAT, &status))
+		return true;
+	is_quiet = status.shm_nattch == views && status.shm_atime == s->attached_s &&
+		   status.shm_dtime == s->detached_s && s->attached_s < s->checked_s &&
+		   s->detached_s < s->checked_s;
+	s->attached_s = status.shm_atime;
+	s->detached_s = status.shm_dtime;
+	s->checked_s = now;
+	return !is_quiet;
 }
 
 bool segment_is_outdated(const struct segment_file *s)

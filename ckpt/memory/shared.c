@@ -5,8 +5,8 @@
  *
  * The page tables are the only evidence of a write. A process takes that evidence with it when it exits, calls
  * exec or unmaps a view, and a new child has no tracking yet. Each of these events therefore causes a comparison
- * of all pages. Only anonymous segments are tracked like this. The others can also be written through a descriptor
- * or a short-lived mapping, so they are compared in every round.
+ * of all pages. So does a short shmat(), which the status of a System V segment reveals. Memfds and files can also be
+ * written through a descriptor or a short-lived mapping without a trace, so they are compared in every round.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +25,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
 #define VIEWS_MAX	128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
 #define AVAILABLE_SHARE 4   /* all of them may take a quarter of the available memory */
 #define LISTINGS_MAX	8
@@ -34,8 +33,9 @@ struct segment {
 	struct segment *next;
 	struct area *area;
 	struct segment_file file;
-	bool tracked; /* otherwise it is compared in every round */
-	bool guarded; /* it has guard pages, which only CRIU can restore */
+	bool tracked;  /* otherwise it is compared in every round */
+	bool guarded;  /* it has guard pages, which only CRIU can restore */
+	bool attached; /* it may have been written through a mapping that is not a view */
 	unsigned int views;
 };
 
@@ -66,28 +66,6 @@ static struct {
 
 /* ---- segments ---- */
 
-/* A process may not have touched its segments since it was restored, so its RSS says nothing. */
-uint64_t shared_eligible_bytes(const pid_t *pids)
-{
-	uint64_t largest = 0;
-
-	for (; *pids; pids++) {
-		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
-		struct segment_file file;
-		struct procfs_map map;
-		uint64_t bytes = 0;
-
-		while (procfs_next_map(&maps, &map)) {
-			if (!segment_open(&file, *pids, &map))
-				continue;
-			bytes += (uint64_t)file.st.st_blocks * S_BLKSIZE;
-			segment_close(&file);
-		}
-		largest = bytes > largest ? bytes : largest;
-	}
-	return largest;
-}
-
 static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 {
 	struct segment fresh = {.next = segments};
@@ -97,14 +75,14 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 		n++;
 	if (n == SEGMENTS_MAX || !segment_open(&fresh.file, pid, map))
 		return NULL;
-	fresh.tracked = segment_is_anonymous(&fresh.file);
+	fresh.tracked = !segment_has_descriptor(&fresh.file);
 	fresh.area = area_new_shared(fresh.file.fd, &fresh.file.description);
 	if (!fresh.area) {
 		segment_close(&fresh.file);
 		return NULL;
 	}
 	fresh.area->keeps_zeros = segment_has_descriptor(&fresh.file); /* they may have been preallocated */
-	view_events_raise(); /* nothing has been sent yet */
+	view_events_raise();					       /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
 
@@ -245,16 +223,17 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 	_close_ int pagemap = pagemap_open(v->pid);
 
 	look_for_guards(v, pagemap, v->start, v->end);
-	return m && stage < STAGE_FROZEN && protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
+	return m && stage < STAGE_FROZEN &&
+	       protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
 	       protect_all(m->uffd, v->start, v->end);
 }
 
 /* The page tables stay until their processes exit, even after a rollback. */
-static bool can_afford(const struct segment *s)
+bool shared_can_track(unsigned int n_views, uint64_t size)
 {
 	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
 
-	return s->views * (s->file.description.size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
+	return n_views <= VIEWS_MAX && n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
 }
 
 enum coverage { VIEWS_KNOWN, VIEWS_ADDED, VIEWS_MISSING };
@@ -268,7 +247,7 @@ static enum coverage register_views(enum tracker_stage stage)
 
 		if (!v->segment->tracked || (m && pagemap_is_registered(m->pagemap, v->start)))
 			continue;
-		v->segment->tracked = can_afford(v->segment);
+		v->segment->tracked = shared_can_track(v->segment->views, v->segment->file.description.size);
 		if (!v->segment->tracked)
 			continue;
 		if (!register_view(v, stage))
@@ -369,12 +348,16 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 	forget_exited();
 	unseen |= view_events_pending();
 	each_segment(s) {
+		bool whole;
+
 		if (s->guarded && stage == STAGE_FROZEN)
 			sender_fail(-EAGAIN, "the application has added guard pages to its shared memory");
-		if (!s->guarded && (unseen || !s->tracked))
+		if (stage < STAGE_FROZEN)
+			s->attached = segment_may_have_other_views(&s->file, s->views);
+		whole = unseen || !s->tracked || s->attached;
+		if (!s->guarded && whole)
 			mark_all(s);
-		*(unseen || !s->tracked ? &compared : &bytes) +=
-			area_marked_bytes(s->area, 0, s->area->pages);
+		*(whole ? &compared : &bytes) += area_marked_bytes(s->area, 0, s->area->pages);
 	}
 	return bytes;
 }
@@ -391,22 +374,28 @@ void shared_send(bool keep)
 			sender_fail(-EIO, "cannot read a shared memory segment");
 }
 
-uint64_t shared_bytes(void)
+uint64_t shared_left_bytes(pid_t pid, uint64_t resident)
 {
-	uint64_t bytes = 0;
+	uint64_t named = segment_named_bytes(pid);
 
-	each_segment(s)
-		bytes += s->guarded ? 0 : s->file.description.size;
-	return bytes;
+	each_segment(s) {
+		const uint64_t size = s->guarded ? 0 : s->file.description.size;
+
+		resident = excess(resident, size);
+		named = excess(named, s->file.description.kind == SEGMENT_MEMFD ? 0 : size);
+	}
+	return named > resident ? named : resident;
 }
 
 void shared_plan(struct plan *plan)
 {
 	drop_segments(is_left_to_criu);
-	each_segment(s)
+	each_segment(s) {
+		s->attached = segment_may_have_other_views(&s->file, s->views); /* before CRIU attaches it */
 		plan_add(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
 						    .area = s->area->id,
 						    .segment = {s->file.st.st_dev, s->file.st.st_ino}});
+	}
 }
 
 void shared_omit_files(int images)
@@ -429,8 +418,13 @@ void shared_name_files(void)
 	each_segment(s) {
 		const struct memory_link link = segment_link(&s->file);
 
-		if (s->file.description.kind == SEGMENT_POSIX)
-			area_link(s->area, &link);
+		if (s->file.description.kind != SEGMENT_POSIX)
+			continue;
+		/* CRIU has looked for a build ID, so a preallocated first page now counts as data. */
+		if (lseek(s->area->file, 0, SEEK_DATA) == 0)
+			area_mark(s->area, 0, 1);
+		area_send(s->area, 0, 1, false);
+		area_link(s->area, &link);
 	}
 }
 

@@ -13,14 +13,10 @@
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/kernel/write_tracking.h"
-#include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#define WORTHWHILE_BYTES (16ULL << 20)
-#define COMPARE_SPEEDUP	 8 /* comparing a page is this much faster than copying it */
-#define PAUSE_MIN_MS	 2 /* between the rounds before the freeze */
+#define PAUSE_MIN_MS 2 /* between the rounds before the freeze */
 
 struct reply {
 	int err;
@@ -45,40 +41,6 @@ static void resident_bytes(const pid_t *pids, uint64_t *anonymous, uint64_t *sha
 		*anonymous += status_bytes(*pids, "RssAnon");
 		*shared = own > *shared ? own : *shared;
 	}
-}
-
-static uint64_t excess(uint64_t bytes, uint64_t over)
-{
-	return bytes > over ? bytes - over : 0;
-}
-
-static uint64_t eligible_anonymous(const pid_t *pids, uint64_t anonymous)
-{
-	uint64_t eligible = 0;
-
-	for (; *pids; pids++) {
-		const uint64_t own = status_bytes(*pids, "RssAnon");
-
-		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
-		eligible += private_eligible_bytes(*pids, excess(anonymous, own) > own / 4);
-	}
-	return eligible;
-}
-
-bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint64_t *untracked)
-{
-	uint64_t anonymous, shared, in_segments, in_private;
-
-	segment_use_ipc_of(ipc_init);
-	resident_bytes(pids, &anonymous, &shared);
-	in_segments = shared_eligible_bytes(pids);
-	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
-	if (anonymous + in_segments < WORTHWHILE_BYTES || !write_tracking_works() || !task_flags_reader())
-		return false;
-	in_private = eligible_anonymous(pids, anonymous);
-	*untracked = excess(anonymous, in_private) + excess(shared, in_segments);
-	return in_private + in_segments >= WORTHWHILE_BYTES &&
-	       (!has_alternative || in_private + in_segments >= anonymous / 2);
 }
 
 bool tracker_borrows_memory(pid_t pid)
@@ -156,7 +118,7 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 	round->left = collect(STAGE_FOLLOWS);
 	pids = must(hooks.pids());
 	resident_bytes(pids, &anonymous, &shared);
-	round->untracked = excess(anonymous, private_bytes()) + excess(shared, shared_bytes());
+	round->untracked = excess(anonymous, private_bytes()) + shared_left_bytes(*pids, shared);
 	round->untracked += shared_compared_bytes() / COMPARE_SPEEDUP;
 	return result(error);
 }

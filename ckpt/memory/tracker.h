@@ -22,13 +22,6 @@
 
 #include "ckpt/error.h"
 
-/*
- * Returns true if this node can track writes and the application gains from it. `has_alternative` means that
- * CRIU can pre-copy the memory instead. `untracked` receives the bytes that would be left to CRIU. `ipc_init` is as
- * for segment_use_ipc_of().
- */
-bool tracker_pays(const pid_t *pids, pid_t ipc_init, bool has_alternative, uint64_t *untracked);
-
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
 
 struct tracker_hooks {

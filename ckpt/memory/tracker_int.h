@@ -11,6 +11,14 @@
 #include "ckpt/memory/settle.h"
 #include "ckpt/memory/tracker.h"
 
+#define COMPARE_SPEEDUP 8   /* comparing a page is this much faster than copying it */
+#define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
+
+static inline uint64_t excess(uint64_t bytes, uint64_t over)
+{
+	return bytes > over ? bytes - over : 0;
+}
+
 enum tracker_stage {
 	STAGE_ATTACHES, /* processes may be stopped to attach to them */
 	STAGE_FOLLOWS,	/* CRIU may seize the processes at any moment */
@@ -34,13 +42,12 @@ bool tracker_borrows_memory(pid_t pid);
  *   send     sends the marked pages; with `keep`, they stay marked
  *   plan     adds the memory that CRIU need not dump
  *   verify   makes the target compare the memory in the plan
- *   bytes    returns the resident size of the tracked memory
  */
 uint64_t private_collect(const pid_t *pids, enum tracker_stage stage);
 void private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
-uint64_t private_bytes(void);
+uint64_t private_bytes(void);			  /* returns the resident size of the tracked memory */
 void private_start(unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
 void private_leave_forked(const pid_t *pids);
@@ -53,12 +60,14 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 void shared_send(bool keep);
 void shared_plan(struct plan *plan);
 void shared_verify(void);
-uint64_t shared_bytes(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
 void shared_omit_files(int images);
 void shared_name_files(void);
 /* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
 uint64_t shared_compared_bytes(void);
-uint64_t shared_eligible_bytes(const pid_t *pids);
+/* Estimates the shared memory that is left to CRIU. `resident` is the largest RssShmem of a process. */
+uint64_t shared_left_bytes(pid_t pid, uint64_t resident);
+/* Returns false if a segment of this size would be compared in every round because of its mappings. */
+bool shared_can_track(unsigned int views, uint64_t size);
 
 #endif

@@ -137,9 +137,13 @@ static json_t *inspect_files(const pid_t *pids, json_t *split_conns, bool with_n
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	json_t *notes = with_notes ? json_array() : NULL;
 	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
+	json_t *reply = json_pack("{so so so* sI}", "refusals", refusals, "files",
+				  ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes, "memory",
+				  (json_int_t)ckpt_memory(pids));
 
-	return json_pack("{so so so*}", "refusals", refusals, "files",
-			 ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes);
+	if (!checkpoint)
+		migrate_memory_offer(pids, reply);
+	return reply;
 }
 
 static json_t *inspect_size(void)
@@ -174,16 +178,14 @@ static json_t *inspect(json_t *args)
 	if (!checkpoint)
 		handover_omit(migrate_exclusive_dirs(), json_object_get(reply, "files"));
 	json_object_set_new(reply, "placement", ckpt_tasks_placement(pids));
-	json_object_update_new(reply, json_pack("{so sI sb si ss si so*}", "cpu", migrate_cpu(), "memory",
-						(json_int_t)ckpt_memory(pids), "tracks", migrate_tracks(),
-						"conns", conns, "conns_why", why, "notices",
+	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
+						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
 	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
-		json_object_update_new(reply, json_pack("{so* so* so*}", "size", inspect_size(), "executed",
-							root_executed(pids), "memory_stream",
-							migrate_memory_offer(pids)));
+		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
+							root_executed(pids)));
 	ckpt_check_data(pids, migrate_data(), reply);
 	return reply;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "ckpt/memory/survey.h"
 #include "ckpt/memory/tracker.h"
 #include "ckpt/processes.h"
 #include "userland/lib/loaders/task_state.h"
@@ -147,17 +148,26 @@ static void on_tracker_message(json_t *message)
 	}
 }
 
-json_t *migrate_memory_offer(const pid_t *pids)
+static json_t *stream_offer(const pid_t *pids, uint64_t untracked)
 {
-	uint64_t ino[3], untracked;
+	uint64_t ino[3];
 
-	if (!tracker_pays(pids, ipc_init(), migrate_tracks(), &untracked))
-		return NULL;
 	migrate_pipes(ino, false);
 	return json_pack("{s[III] sb sI}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
 			 (json_int_t)ino[2], "alone",
 			 run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid), "untracked",
 			 (json_int_t)untracked);
+}
+
+void migrate_memory_offer(const pid_t *pids, json_t *reply)
+{
+	const struct survey survey = survey_memory(pids, ipc_init(), migrate_tracks());
+
+	survey_add_notes(&survey, json_object_get(reply, "notes"));
+	if ((json_int_t)survey.total > field_int(reply, "memory"))
+		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
+	if (survey.pays)
+		json_object_set_new(reply, "memory_stream", stream_offer(pids, survey.frozen));
 }
 
 void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)

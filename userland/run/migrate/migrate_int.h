@@ -308,8 +308,8 @@ bool migrate_parent_stale(const pid_t *pids);
 
 /* ---- memory.c: source ---- */
 
-/* Returns the field "memory_stream" of the reply to `check`, or NULL. */
-json_t *migrate_memory_offer(const pid_t *pids);
+/* Adds "memory_stream" and notes to the reply to `check`, and corrects "memory". Needs a snapshot of the fds. */
+void migrate_memory_offer(const pid_t *pids, json_t *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */

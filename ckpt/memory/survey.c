@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: GPL-2.0
+/* See survey.h. */
+#include "ckpt/memory/survey.h"
+
+#include <search.h>
+#include <string.h>
+
+#include "ckpt/memory/private_ranges.h"
+#include "ckpt/memory/segment.h"
+#include "ckpt/proc/fds.h"
+#include "ckpt/proc/refusal.h"
+#include "userland/lib/kernel/write_tracking.h"
+#include "userland/lib/loaders/task_state.h"
+#include "userland/lib/util/cleanup.h"
+
+#define WORTHWHILE_BYTES (16ULL << 20)
+#define NOTE_MIN_BYTES	 (64ULL << 20)
+
+/* ---- shared memory ---- */
+
+struct found_segment {
+	uint64_t device, inode, kind; /* the key */
+	uint64_t size, bytes;	      /* both are 0 if the tracker would not take it */
+	unsigned int views;
+	bool has_descriptor;
+};
+
+struct segments {
+	void *tree;
+	unsigned int taken;
+	uint64_t in_memfds, tracked;
+	struct survey *survey;
+};
+
+static int by_key(const void *a, const void *b)
+{
+	return memcmp(a, b, offsetof(struct found_segment, size));
+}
+
+static struct found_segment *find_segment(struct segments *all, dev_t device, ino_t inode,
+					  enum segment_kind kind)
+{
+	const struct found_segment key = {device, inode, kind};
+	struct found_segment **found = tfind(&key, &all->tree, by_key);
+
+	if (!found)
+		found = must(
+			tsearch(memcpy(must(malloc(sizeof(key))), &key, sizeof(key)), &all->tree, by_key));
+	return *found;
+}
+
+/* A process may not have touched its segments since it was restored, so its RSS says nothing. */
+static void add_view(struct segments *all, pid_t pid, const struct procfs_map *map)
+{
+	struct found_segment *s = find_segment(all, segment_device_of(map), map->inode, segment_kind_of(map));
+	struct segment_file file;
+	bool is_taken;
+
+	if (s->views++)
+		return;
+	is_taken = segment_open(&file, pid, map);
+	if (s->kind == SEGMENT_MEMFD)
+		all->in_memfds += (uint64_t)file.st.st_blocks * S_BLKSIZE;
+	if (!is_taken)
+		return;
+	if (all->taken++ < SEGMENTS_MAX) {
+		s->size = file.description.size;
+		s->bytes = (uint64_t)file.st.st_blocks * S_BLKSIZE;
+		s->has_descriptor = segment_has_descriptor(&file);
+	}
+	segment_close(&file);
+}
+
+static void add_unmapped_memfd(void *arg, const struct ckpt_fd *f)
+{
+	struct segments *all = arg;
+
+	if (strncmp(f->link, "/memfd:", 7) == 0 &&
+	    !find_segment(all, f->st.st_dev, f->st.st_ino, SEGMENT_MEMFD)->views++)
+		all->in_memfds += (uint64_t)f->st.st_blocks * S_BLKSIZE;
+}
+
+static void classify_segment(const void *node, VISIT visit, void *arg)
+{
+	const struct found_segment *s = *(const struct found_segment *const *)node;
+	struct segments *all = arg;
+
+	if ((visit != leaf && visit != postorder) || !s->bytes)
+		return;
+	all->tracked += s->bytes;
+	if (s->has_descriptor)
+		all->survey->bytes[SURVEY_DESCRIPTOR] += s->bytes;
+	else if (!shared_can_track(s->views, s->size))
+		all->survey->bytes[SURVEY_CROWDED] += s->bytes;
+}
+
+/* Returns the bytes that the tracker would take. */
+static uint64_t survey_shared(struct survey *s, const pid_t *pids)
+{
+	struct segments all = {.survey = s};
+	struct procfs_map map;
+
+	for (const pid_t *pid = pids; *pid; pid++) {
+		_procfs_ struct procfs maps = procfs_open(*pid, "maps");
+
+		while (procfs_next_map(&maps, &map))
+			if (segment_kind_of(&map))
+				add_view(&all, *pid, &map);
+	}
+	fds_each(pids, add_unmapped_memfd, &all);
+	twalk_r(all.tree, classify_segment, &all);
+	tdestroy(all.tree, free);
+	s->bytes[SURVEY_SEGMENTS] = excess(all.in_memfds + segment_named_bytes(*pids), all.tracked);
+	return all.tracked;
+}
+
+/* ---- private memory ---- */
+
+static uint64_t anonymous_bytes(pid_t pid)
+{
+	return (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
+}
+
+/* Returns the bytes that the tracker would take. */
+static uint64_t survey_private(struct survey *s, const pid_t *pids, uint64_t anonymous)
+{
+	struct ranges_forecast forecast = {0};
+	uint64_t tracked = 0;
+
+	for (; *pids; pids++) {
+		const uint64_t own = anonymous_bytes(*pids);
+		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
+		const uint64_t eligible = private_eligible_bytes(*pids, excess(anonymous, own) > own / 4);
+		const uint64_t left = eligible ? ranges_forecast_left(&forecast, *pids) : 0;
+
+		s->bytes[SURVEY_PROCESSES] += eligible ? 0 : own;
+		s->bytes[SURVEY_MAPPINGS] += left;
+		tracked += excess(eligible, left);
+	}
+	return tracked;
+}
+
+/* ---- the result ---- */
+
+static void leave_shared_to_criu(struct survey *s, uint64_t in_segments)
+{
+	s->bytes[SURVEY_NO_TRACKER] = in_segments;
+	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_CROWDED] = 0;
+}
+
+struct survey survey_memory(const pid_t *pids, pid_t ipc_init, bool has_alternative)
+{
+	uint64_t anonymous = 0, in_segments, tracked = 0;
+	struct survey s = {0};
+
+	for (const pid_t *pid = pids; *pid; pid++)
+		anonymous += anonymous_bytes(*pid);
+	segment_use_ipc_of(ipc_init);
+	in_segments = survey_shared(&s, pids);
+	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
+	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
+	if (s.total >= WORTHWHILE_BYTES && write_tracking_works() && task_flags_reader())
+		tracked = in_segments + survey_private(&s, pids, anonymous);
+	s.pays = tracked >= WORTHWHILE_BYTES && (!has_alternative || tracked >= anonymous / 2);
+	if (!s.pays)
+		leave_shared_to_criu(&s, in_segments);
+	for (enum survey_cause c = 0; c < SURVEY_CAUSES; c++)
+		s.frozen += s.bytes[c] / (c <= SURVEY_CROWDED ? COMPARE_SPEEDUP : 1);
+	return s;
+}
+
+void survey_add_notes(const struct survey *s, json_t *notes)
+{
+	static const struct {
+		const char *memory, *remedy;
+	} texts[SURVEY_CAUSES] = {
+		[SURVEY_DESCRIPTOR] = {"in memfds or files in /dev/shm",
+				       "use anonymous or System V shared memory"},
+		[SURVEY_CROWDED] = {"of shared memory that has more than 128 mappings, or whose page tables "
+				    "would not fit into the free memory,",
+				    "migrate when the application has fewer processes"},
+		[SURVEY_PROCESSES] = {"in processes that are small, are stopped or share memory after fork()",
+				      "migrate when the application has fewer such processes"},
+		[SURVEY_MAPPINGS] = {"in the main stack, in private mappings of files or hugetlbfs, or in "
+				     "small or sparse mappings",
+				     "keep large data in large anonymous mappings"},
+		[SURVEY_SEGMENTS] =
+			{"of shared memory that is unmapped, deleted, in small segments or in SHM_HUGETLB "
+			 "segments",
+			 "remove the files in /dev/shm and the segments that the application does not need"},
+		[SURVEY_NO_TRACKER] = {"of shared memory that the memory tracker does not handle",
+				       "see `netctl check`"},
+	};
+	char reason[256];
+
+	for (enum survey_cause c = 0; c < SURVEY_CAUSES; c++) {
+		if (s->bytes[c] < NOTE_MIN_BYTES)
+			continue;
+		snprintf(reason, sizeof(reason), "%llu MB %s are %s during the freeze",
+			 (unsigned long long)s->bytes[c] >> 20, texts[c].memory,
+			 c <= SURVEY_CROWDED ? "compared" : "copied");
+		check_note(&(struct check){.notes = notes}, 0, -1, "", reason, texts[c].remedy);
+	}
+}

@@ -49,6 +49,8 @@ static __always_inline bool has_state(struct __sk_buff *skb, __u32 state)
 SEC("cgroup_skb/egress")
 int lo_block_out(struct __sk_buff *skb)
 {
+	if (skb->mark == LO_BLOCK_MUTE_MARK)
+		return false;
 	if (!on || has_state(skb, BPF_TCP_LISTEN) || is_exempt(skb))
 		return true;
 	return on != LO_BLOCK_BOTH && !has_state(skb, BPF_TCP_SYN_SENT);

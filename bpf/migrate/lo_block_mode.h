@@ -12,4 +12,7 @@ enum lo_block_mode {
 	LO_BLOCK_BOTH, /* block incoming packets, and outgoing ones except SYN-ACKs */
 };
 
+/* A socket with this mark sends no packet on any interface, in every mode. */
+#define LO_BLOCK_MUTE_MARK 0xC115
+
 #endif

@@ -16,7 +16,6 @@
 #include "userland/lib/util/grow.h"
 
 enum tree_field { TREE_PID = 1, TREE_PARENT, TREE_GROUP, TREE_SESSION, TREE_THREAD };
-enum inet_field { INET_STREAM = 4, INET_STATE = 6, INET_PORT, INET_PEER };
 enum pipe_field { PIPE_THING = 2 };
 
 struct reading {
@@ -88,7 +87,7 @@ static bool has_peer(uint64_t state)
 
 static void take_inet(struct proctree_file *f, struct rpc_reader sock, bool connections)
 {
-	bool stream = criu_field(sock, INET_STREAM).value == SOCK_STREAM;
+	bool stream = criu_field(sock, INET_TYPE).value == SOCK_STREAM;
 	uint64_t state = criu_field(sock, INET_STATE).value;
 
 	f->port = (uint16_t)criu_field(sock, INET_PORT).value;

@@ -44,6 +44,17 @@ enum unix_field {
 	UNIX_DIR = 14
 };
 #define UNIX_USE_EXTERNAL 1U /* CRIU's USK_EXTERN: a peer socket of another program */
+enum inet_field {
+	INET_INODE = 2,
+	INET_FAMILY,
+	INET_TYPE,
+	INET_PROTOCOL,
+	INET_STATE,
+	INET_PORT,
+	INET_PEER,
+	INET_ADDRESS = 11,
+	INET_PEER_ADDRESS
+};
 enum perms_field { PERMS_UID = 2 };
 enum timer_field {
 	TIMER_CLOCK = 4,

@@ -128,6 +128,7 @@ int ckpt_events_save(struct ckpt_job *j)
 
 	err = report(j, "save the unread data of a terminal", pty_data_save(saved));
 	err = err ?: report(j, "save an event descriptor", descriptors_save(dir, saved));
+	err = err ?: report(j, "save a ping socket", ping_sockets_patch(dir));
 	if (!err && j->own_ipc)
 		err = report(j, "save the application's message queues", in_ipc_namespace(j, save_ipc));
 	return err ?: report(j, "write to the image directory", write_saved(dir));
@@ -155,7 +156,7 @@ int ckpt_events_patch(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: mqueues_patch(dir, saved) ?: timers_patch(dir);
 
-	err = err ?: proc_files_patch(dir, saved) ?: closed_connections_patch(dir);
+	err = err ?: proc_files_patch(dir, saved);
 	pty_data_patch(dir, saved);
 	return report(j, "read the timers and file descriptors in the images", err);
 }
@@ -170,6 +171,7 @@ int ckpt_events_load(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err = report(j, "restore an event descriptor", descriptors_load(dir, saved));
 
+	err = err ?: report(j, "bind a ping socket", ping_sockets_load(dir));
 	err = err ?: report(j, "restore the unread data of a terminal", pty_data_load(saved));
 	if (!err && j->own_ipc && json_object_size(saved))
 		err = report(j, "restore the application's IPC objects", in_ipc_namespace(j, load_ipc));

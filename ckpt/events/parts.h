@@ -62,8 +62,9 @@ int mqueues_load(json_t *saved);
 void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved);
 int proc_files_patch(int dir, json_t *saved);
 
-/* closed_connections.c */
-int closed_connections_patch(int dir);
+/* ping_sockets.c */
+int ping_sockets_patch(int dir);
+int ping_sockets_load(int dir);
 
 /* sysv.c, in the caller's IPC namespace. */
 void sysv_save(json_t *saved);

@@ -21,6 +21,8 @@
 #define STOPPED_FILE "stopped"
 /* In the same format, the processes whose continuation their parent has not yet waited for. */
 #define CONTINUED_FILE "continued"
+/* The inodes, as uint32_t, of the ping sockets that CRIU has saved as UDP sockets. */
+#define PING_SOCKETS_FILE "ping-sockets"
 
 #define TIMER_SIGNAL_ALARM (-1) /* stands for ITIMER_REAL */
 

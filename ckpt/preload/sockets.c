@@ -16,12 +16,16 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <ssi/dip.h>
 
+#include "ckpt/events/preload.h"
+#include "ckpt/events/tracee.h"
 #include "ckpt/preload/peers.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
@@ -57,10 +61,41 @@ static void enlarge_peek_buffer(int name, void *value)
 	previous = name;
 }
 
+static bool is_ping_socket(int fd)
+{
+	int protocol = 0, type = 0, family = 0;
+	socklen_t len = sizeof(int);
+
+	syscall(SYS_getsockopt, fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &len);
+	if (protocol != IPPROTO_ICMP && protocol != IPPROTO_ICMPV6)
+		return false;
+	syscall(SYS_getsockopt, fd, SOL_SOCKET, SO_TYPE, &type, &len);
+	syscall(SYS_getsockopt, fd, SOL_SOCKET, SO_DOMAIN, &family, &len);
+	return type == SOCK_DGRAM && (family == AF_INET || family == AF_INET6) && getenv(EVENTS_SAVE_ENV);
+}
+
+/* CRIU 4.1 dumps no ping socket, but restores one. ckpt/events/ping_sockets.c corrects the images. */
+static void present_ping_as_udp(int fd, int *protocol)
+{
+	struct stat st;
+
+	if ((*protocol != IPPROTO_ICMP && *protocol != IPPROTO_ICMPV6) || !is_ping_socket(fd) ||
+	    fstat(fd, &st) < 0)
+		return;
+	tracee_save(PING_SOCKETS_FILE, &(uint32_t){(uint32_t)st.st_ino}, sizeof(uint32_t));
+	*protocol = IPPROTO_UDP;
+}
+
 EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len)
 {
 	int r = (int)syscall(SYS_getsockopt, fd, level, name, value, len);
 
+	if (r == 0 && level == SOL_SOCKET && name == SO_PROTOCOL)
+		present_ping_as_udp(fd, value);
+	if (r < 0 && level == IPPROTO_UDP && name == UDP_CORK && is_ping_socket(fd)) {
+		memset(value, 0, *len);
+		return 0;
+	}
 	if (r == 0 && level == SOL_SOCKET)
 		enlarge_peek_buffer(name, value);
 	/* CRIU reads this option once for each socket that it dumps. */

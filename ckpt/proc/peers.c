@@ -27,7 +27,9 @@ void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol)
 {
 	struct peer *s;
 
-	if (m->idiag_state == TCP_TIME_WAIT)
+	/* The kernel still lists a connection that has ended if it was bound to its port, as restored ones are. */
+	if (m->idiag_state == TCP_TIME_WAIT ||
+	    (protocol == IPPROTO_TCP && m->idiag_state == TCP_CLOSE && m->id.idiag_dport))
 		return;
 	p->sock = grow(p->sock, &p->size, p->n * sizeof(*p->sock), sizeof(*p->sock));
 	s = &p->sock[p->n++];

@@ -2,27 +2,29 @@
 /*
  * Migrates the errors of TCP and UDP sockets that the program has not yet seen. Without them, a refused
  * connect() would appear to have succeeded and a reset would read as an orderly end. Each error is caused
- * again on the target, by an injected packet.
+ * again on the target, by an injected packet. A TCP connection that has ended without an error is recreated in
+ * the same way, because only a connection gives a socket the peer address that SO_PEERNAME reports.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <time.h>
 #include <linux/errqueue.h>
-#include <linux/filter.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "bpf/migrate/lo_block_mode.h"
 #include "ckpt/sockets/inject.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 
-#define DELIVERY_MS 200 /* loopback packets normally arrive before sendto() returns */
-#define QUOTED_MAX  1280
-#define FIRST_SEQ   1 /* of both directions; 0 would make the kernel choose one */
+#define DELIVERY_MS   200 /* loopback packets normally arrive before sendto() returns */
+#define QUOTED_MAX    1280
+#define FIRST_SEQ     1 /* of both directions; 0 would make the kernel choose one */
+#define ANY_PEER_PORT 9 /* for a connection whose addresses are unknown */
 
 /* ---- addresses ---- */
 
@@ -90,21 +92,21 @@ static int bind_interface(int fd, int index)
 
 /* ---- TCP ---- */
 
-/* Data that arrived before the error is read first. Peeking does not clear the error while there is any. */
-int tcp_error_save(struct sockets *s, const struct ckpt_fd *f)
+/* Unlike getpeername(), SO_PEERNAME also reports a former peer. It rejects a buffer that is too large. */
+static int get_former_peer(int fd, struct sockaddr *name, socklen_t *len)
 {
-	_close_ int fd = fds_get(f);
-	_free_ char *data = NULL;
-	int bytes = 0, offset;
-	size_t record;
+	if (sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_INET)
+		*len = sizeof(struct sockaddr_in);
+	return getsockopt(fd, SOL_SOCKET, SO_PEERNAME, name, len);
+}
+
+/* Data that arrived before the error is read first. Peeking does not clear the error while there is any. */
+static int save_unread(struct sockets *s, size_t record, int fd, int bytes)
+{
+	_free_ char *data = malloc((size_t)bytes);
+	int offset;
 	ssize_t n;
 
-	if (fd < 0)
-		return fd;
-	record = record_begin(s, RECORD_TCP_ERROR, f, NULL);
-	if (ioctl(fd, FIONREAD, &bytes) < 0 || bytes <= 0)
-		return 0;
-	data = malloc((size_t)bytes);
 	if (!data)
 		return -ENOMEM;
 	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
@@ -117,27 +119,33 @@ int tcp_error_save(struct sockets *s, const struct ckpt_fd *f)
 	return 0;
 }
 
+int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
+{
+	_close_ int fd = fds_get(f);
+	struct flow ends;
+	size_t record;
+	int bytes = 0;
+
+	if (fd < 0)
+		return fd;
+	ioctl(fd, FIONREAD, &bytes);
+	if (bytes > 0 && !f->socket.error) /* ssi_core has exported it with its data */
+		return 0;
+	ends = (struct flow){name_of(fd, getsockname), name_of(fd, get_former_peer)};
+	if (ends.remote.port)
+		record_append(s, record_begin(s, RECORD_TCP_ENDS, f, NULL), &ends, sizeof(ends));
+	if (!f->socket.error)
+		return 0;
+	record = record_begin(s, RECORD_TCP_ERROR, f, NULL);
+	return bytes > 0 ? save_unread(s, record, fd, bytes) : 0;
+}
+
 bool tcp_error_is_exact(int error)
 {
 	struct icmp_error e;
 
 	return error == ECONNRESET || error == EPIPE || icmp_for_errno(error, true, &e) ||
 	       icmp_for_errno(error, false, &e);
-}
-
-/* Opens a listener that drops every packet, so that only injected packets answer. Sets the port. */
-static int open_silent_peer(struct endpoint *at)
-{
-	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
-	const struct sock_fprog filter = {1, &drop};
-	union address a = address_of(at, IN6_IS_ADDR_V4MAPPED(&at->addr) ? AF_INET : AF_INET6);
-	_close_ int fd = socket(a.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) < 0 ||
-	    bind(fd, &a.any, sizeof(a)) < 0 || listen(fd, 1) < 0)
-		return -errno;
-	at->port = name_of(fd, getsockname).port;
-	return take_fd(fd);
 }
 
 /* Undoes the shutdown that CRIU has restored. The socket stays in repair mode. */
@@ -153,27 +161,60 @@ static int start_over(int fd)
 	return 0;
 }
 
-static int connect_flow(int fd, struct flow *f)
+static bool uses_ipv4(int fd, int error)
 {
-	union address to = address_of(&f->remote, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
+	struct icmp_error e;
 
-	if (connect(fd, &to.any, sizeof(to)) < 0 && errno != EINPROGRESS)
-		return -errno;
+	if (sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_INET)
+		return true;
+	return sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) != 1 && /* a node may lack ::1 */
+	       (icmp_for_errno(error, true, &e) || !icmp_for_errno(error, false, &e));
+}
+
+/* Repair mode lets the socket share its port with any other. */
+static bool bind_local_end(int fd, const struct flow *f)
+{
+	union address at = address_of(&f->local, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
+
+	return f->remote.port && bind(fd, &at.any, sizeof(at)) == 0;
+}
+
+static bool connect_to(int fd, const struct endpoint *remote)
+{
+	union address to = address_of(remote, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
+
+	return connect(fd, &to.any, sizeof(to)) == 0 || errno == EINPROGRESS;
+}
+
+/*
+ * Connects the socket to its former peer if `bound`. Otherwise, or if this node has no route to that peer, any
+ * peer serves to cause the error. Only a link-local peer needs the socket's interface.
+ */
+static int connect_flow(int fd, struct flow *f, bool bound, bool ipv4)
+{
+	bool connected = bound && connect_to(fd, &f->remote);
+
+	bind_interface(fd, 0);
+	if (!connected) {
+		f->remote = (struct endpoint){.addr = localhost(ipv4), .port = htons(ANY_PEER_PORT)};
+		if (!connect_to(fd, &f->remote))
+			return -errno;
+	}
 	f->local = name_of(fd, getsockname);
 	return 0;
 }
 
-/* The SYN is real, so that a program which repeats connect() to learn the result gets the error. */
-static int fail_handshake(int fd, struct flow *f, int error, const struct icmp_error *e)
+/* The kernel chooses the first sequence number itself if the connection replaces one in TIME_WAIT. */
+static int fail_handshake(int fd, const struct flow *f, int error, const struct icmp_error *e)
 {
-	int err;
+	int err = repair_begin(fd) ?: repair_select(fd, TCP_SEND_QUEUE);
+	uint32_t next = repair_sequence(fd);
 
 	repair_end(fd, false);
-	err = connect_flow(fd, f);
 	if (err)
 		return err;
-	return error == ECONNREFUSED ? inject_segment(f, TH_RST | TH_ACK, 0, FIRST_SEQ + 1)
-				     : inject_syn_error(f, e, FIRST_SEQ);
+	return error == ECONNREFUSED ? inject_segment(f, TH_RST | TH_ACK, 0, next)
+				     : inject_syn_error(f, e, next - 1);
 }
 
 static int queue_received(int fd, const uint8_t *data, size_t len)
@@ -192,9 +233,9 @@ static int queue_received(int fd, const uint8_t *data, size_t len)
 }
 
 /* A reset that follows the peer's FIN causes EPIPE. */
-static int reset_connection(int fd, struct flow *f, const struct record *r, const uint8_t *data)
+static int reset_connection(int fd, const struct flow *f, const struct record *r, const uint8_t *data)
 {
-	int err = connect_flow(fd, f) ?: queue_received(fd, data, r->len);
+	int err = queue_received(fd, data, r->len);
 	uint32_t next = repair_sequence(fd);
 
 	repair_end(fd, false);
@@ -203,46 +244,80 @@ static int reset_connection(int fd, struct flow *f, const struct record *r, cons
 	return inject_segment(f, TH_RST, next, 0) ?: err;
 }
 
-static bool uses_ipv4(int fd, int error)
-{
-	struct icmp_error e;
-
-	if (sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_INET)
-		return true;
-	return sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) != 1 && /* a node may lack ::1 */
-	       (icmp_for_errno(error, true, &e) || !icmp_for_errno(error, false, &e));
-}
-
-static int cause_tcp_error(int fd, const struct record *r, const uint8_t *data)
+/* Returns -EADDRNOTAVAIL if the socket has its error, but not its addresses. */
+static int cause_tcp_error(int fd, const struct flow *ends, const struct record *r, const uint8_t *data)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
+	const int error = r->error ?: ECONNREFUSED;
 	int err = start_over(fd);
-	bool ipv4 = uses_ipv4(fd, r->error);
-	struct flow f = {.remote.addr = localhost(ipv4)};
-	_close_ int peer = err ?: open_silent_peer(&f.remote);
+	const bool bound = !err && bind_local_end(fd, ends);
+	const bool ipv4 = bound ? IN6_IS_ADDR_V4MAPPED(&ends->local.addr) : uses_ipv4(fd, error);
 	struct icmp_error e;
+	const bool in_handshake = !r->len && icmp_for_errno(error, ipv4, &e);
+	struct flow f = *ends;
 
-	if (peer < 0)
-		return peer;
-	err = !r->len && icmp_for_errno(r->error, ipv4, &e) ? fail_handshake(fd, &f, r->error, &e)
-							    : reset_connection(fd, &f, r, data);
-	if (has_error(fd, DELIVERY_MS))
+	/* The handshake is real, so that a program which repeats connect() to learn the result gets the error. */
+	if (in_handshake)
+		repair_end(fd, false);
+	err = err ?: connect_flow(fd, &f, bound, ipv4);
+	if (err)
 		return err;
+	err = in_handshake ? fail_handshake(fd, &f, error, &e) : reset_connection(fd, &f, r, data);
+	if (has_error(fd, DELIVERY_MS))
+		return err ?: ends->remote.port && memcmp(&f, ends, sizeof(f)) ? -EADDRNOTAVAIL : 0;
 	/* A firewall has dropped the packet. Disconnecting at least causes ECONNRESET. */
 	return connect(fd, &none, sizeof(none)) < 0 ? -errno : err ?: -ETIMEDOUT;
 }
 
-int tcp_error_restore(int fd, const struct record *r, const uint8_t *data)
+/* Returns the previous value. */
+static int swap_option(int fd, int level, int name, int value)
 {
-	int flags = fcntl(fd, F_GETFL), reuse = sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR);
-	int interface = bind_interface(fd, 0), err;
+	int was = sockopt_get(fd, level, name);
+
+	sockopt_set(fd, level, name, value);
+	return was;
+}
+
+/* The former peer must see none of this, and the local address need not exist on this node. */
+static int replay_end(int fd, const struct flow *ends, const struct record *r, const uint8_t *data)
+{
+	const int flags = fcntl(fd, F_GETFL), reuse = sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR);
+	const int interface = sockopt_get(fd, SOL_SOCKET, SO_BINDTOIFINDEX);
+	const int mark = swap_option(fd, SOL_SOCKET, SO_MARK, LO_BLOCK_MUTE_MARK);
+	const int transparent = swap_option(fd, SOL_IP, IP_TRANSPARENT, 1);
+	int err;
 
 	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
-	err = cause_tcp_error(fd, r, data);
+	err = cause_tcp_error(fd, ends, r, data);
 	repair_end(fd, false);
+	if (!r->error)
+		sockopt_get(fd, SOL_SOCKET, SO_ERROR);
+	if (err) /* disconnecting has undone the shutdown */
+		shutdown(fd, SHUT_RDWR);
 	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, reuse > 0); /* repair mode has changed it */
+	sockopt_set(fd, SOL_IP, IP_TRANSPARENT, transparent > 0);
+	sockopt_set(fd, SOL_SOCKET, SO_MARK, mark);
 	fcntl(fd, F_SETFL, flags);
 	bind_interface(fd, interface);
+	return err;
+}
+
+int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data)
+{
+	static struct flow ends; /* of the record that comes next; older releases save none */
+	struct record end = *r;
+	int err;
+
+	if (r->kind == RECORD_TCP_ENDS) {
+		if (r->len != sizeof(ends))
+			return -EPROTO;
+		memcpy(&ends, data, sizeof(ends));
+		if (r->error)
+			return 0;
+		end.len = 0;
+	}
+	err = replay_end(fd, &ends, &end, data);
+	ends = (struct flow){0};
 	return err;
 }
 

@@ -35,7 +35,7 @@ bool icmp_for_errno(int error, bool ipv4, struct icmp_error *e);
 /* Reports an error about the flow's SYN, or about its datagram that contained `data`. */
 int inject_syn_error(const struct flow *f, const struct icmp_error *e, uint32_t seq);
 int inject_datagram_error(const struct flow *f, const struct icmp_error *e, const void *data, size_t len);
-/* Sends a segment without data from the remote end, which must be a loopback address. */
+/* Sends a segment without data from the remote end. */
 int inject_segment(const struct flow *f, uint8_t flags, uint32_t seq, uint32_t ack);
 
 #endif

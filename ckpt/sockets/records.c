@@ -14,13 +14,20 @@
 
 /* ---- the application's sockets ---- */
 
+static bool is_ordinary(const struct open_socket *is)
+{
+	if (is_tcp(is) && is->state == TCP_CLOSE && is->port) /* it may be a connection that has ended */
+		return false;
+	return (is_tcp(is) || is_udp(is)) && !is->error && !(is->flags & ~OPEN_SOCKET_UNREAD);
+}
+
 /* Ordinary IP sockets are omitted, because there may be thousands and no record refers to them. */
 void sockets_add(void *sockets, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 	struct sockets *s = sockets;
 
-	if (!is->family || ((is_tcp(is) || is_udp(is)) && !is->error && !(is->flags & ~OPEN_SOCKET_UNREAD)))
+	if (!is->family || is_ordinary(is))
 		return;
 	s->sock = grow(s->sock, &s->size, s->n * sizeof(*f), sizeof(*f));
 	s->sock[s->n++] = (struct ckpt_fd){.pid = f->pid, .fd = f->fd, .link = "", .socket = *is};

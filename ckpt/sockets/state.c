@@ -71,8 +71,8 @@ static int save_socket(struct sockets *s, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
-	if (is_tcp(is) && is->error && is->state == TCP_CLOSE)
-		return tcp_error_save(s, f);
+	if (is_tcp(is) && is->state == TCP_CLOSE)
+		return tcp_closed_save(s, f);
 	if (is_udp(is) && (is->error || is->flags & OPEN_SOCKET_ERROR_QUEUE)) {
 		consumed = true;
 		return udp_error_save(s, f);
@@ -150,8 +150,9 @@ static int restore_record(void *holders, const struct record *r, const uint8_t *
 	if (fd < 0)
 		return fd;
 	switch (r->kind) {
+	case RECORD_TCP_ENDS:
 	case RECORD_TCP_ERROR:
-		return tcp_error_restore(fd, r, data);
+		return tcp_closed_restore(fd, r, data);
 	case RECORD_UDP_ERROR:
 		return udp_error_restore(fd, r, data);
 	case RECORD_UNIX_RESET:

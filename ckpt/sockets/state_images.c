@@ -13,7 +13,6 @@
 #include "userland/lib/util/grow.h"
 
 enum { UNIX_SHUTDOWN = 12, UNIX_DELETED = 15 }; /* more of enum unix_field */
-enum inet_field { INET_PORT = 7, INET_PEER = 8 };
 
 struct patch {
 	uint32_t inode;
@@ -39,7 +38,7 @@ static int add_patch(void *arg, const struct record *r, const uint8_t *data)
 		if (!p.path)
 			return -ENOMEM;
 	} else if (r->kind != RECORD_UNIX_WAITING && r->kind != RECORD_UNIX_RESET &&
-		   r->kind != RECORD_TCP_ERROR) {
+		   r->kind != RECORD_TCP_ERROR && r->kind != RECORD_TCP_ENDS) {
 		return 0;
 	}
 	all->patch = grow(all->patch, &all->size, all->n * sizeof(p), sizeof(p));
@@ -59,7 +58,7 @@ static const struct patch *patch_of(const struct patches *all, struct rpc_reader
 	const struct patch key = {(uint32_t)criu_field(sock, UNIX_INODE).value,
 				  NULL}; /* also for IP sockets */
 
-	return key.inode ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
+	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
 }
 
 static void list_left_names(struct patches *all, struct rpc_reader entries)
@@ -127,10 +126,20 @@ static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader
 	}
 }
 
-/* A failed connection no longer holds its port, which need not be available on this node. */
-static void patch_failed(void *all, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+static bool is_closed_connection(struct rpc_reader sock)
 {
-	if (!patch_of(all, sock))
+	return criu_field(sock, INET_STATE).value == TCP_CLOSE &&
+	       criu_field(sock, INET_PROTOCOL).value == IPPROTO_TCP &&
+	       criu_field(sock, INET_TYPE).value == SOCK_STREAM && criu_field(sock, INET_PEER).value;
+}
+
+/*
+ * CRIU would bind a closed connection, although this node may lack the address or another program may have the
+ * port. It gets its addresses later, from tcp_closed_restore().
+ */
+static void unbind_closed(void *all, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+{
+	if (!patch_of(all, sock) && !is_closed_connection(sock))
 		return;
 	rpc_put_int(more, INET_PORT, 0);
 	rpc_put_int(more, INET_PEER, 0);
@@ -143,10 +152,9 @@ int socket_state_patch(const char *dir)
 
 	if (!err && all.n) {
 		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);
-		err = criu_files_add(dir, &(struct criu_extra_fields){ENTRY_UNIX, patch_socket, &all})
-			      ?: criu_files_add(dir,
-						&(struct criu_extra_fields){ENTRY_INET, patch_failed, &all});
+		err = criu_files_add(dir, &(struct criu_extra_fields){ENTRY_UNIX, patch_socket, &all});
 	}
+	err = err ?: criu_files_add(dir, &(struct criu_extra_fields){ENTRY_INET, unbind_closed, &all});
 	while (all.n)
 		free(all.patch[--all.n].path);
 	free(all.patch);

@@ -23,6 +23,7 @@ enum record_kind {
 	RECORD_UNIX_SENDER,   /* the sender of the next unread message */
 	RECORD_UNIX_CLIENT,   /* the struct peer_identity of the next RECORD_UNIX_WAITING */
 	RECORD_UNIX_UNSENT,   /* written by the target: a datagram that `other` must send */
+	RECORD_TCP_ENDS,      /* the struct flow of a closed connection; it precedes a RECORD_TCP_ERROR */
 };
 
 /* The PID is that in the application's namespace, and 0 means no socket. */
@@ -91,9 +92,11 @@ int record_open(const struct holders_by_pid *h, struct socket_ref ref);
 
 /* ---- errors.c ---- */
 
-int tcp_error_save(struct sockets *s, const struct ckpt_fd *f);
+/* Saves the addresses of a TCP connection that has ended, and its pending error. */
+int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f);
 int udp_error_save(struct sockets *s, const struct ckpt_fd *f);
-int tcp_error_restore(int fd, const struct record *r, const uint8_t *data);
+/* Restores a RECORD_TCP_ENDS or a RECORD_TCP_ERROR. */
+int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data);
 int udp_error_restore(int fd, const struct record *r, const uint8_t *data);
 /* Returns false if the restored socket will report ECONNRESET instead. */
 bool tcp_error_is_exact(int error);

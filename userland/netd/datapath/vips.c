@@ -526,6 +526,8 @@ static void purge_tables(struct datapath *dp)
 			continue;
 		addr = ipaddr_of(old.family, &old.addr);
 		v = vips_find(dp, &addr);
+		if (!v)
+			vips_host_end_connections(dp, &addr);
 		if (!v || !v->exposed)
 			dip_vip_del(dip_bpf_mem(dp->bpf), old.family, &old.addr);
 	}
@@ -618,6 +620,16 @@ static void drop(struct datapath *dp, const struct vip_key *key)
 	memset(v, 0, sizeof(*v));
 }
 
+/* The peers get their resets only while the node has the address. A replayed log may add the VIP again. */
+static void drop_deleted(struct datapath *dp, const struct vip_key *key)
+{
+	struct ipaddr addr = ipaddr_of(key->family, key->addr);
+
+	if (dp->synced)
+		vips_host_end_connections(dp, &addr);
+	drop(dp, key);
+}
+
 static void publish(struct datapath *dp, const char *change, const struct kddm_object *obj)
 {
 	const struct vip_key *key = obj->key;
@@ -657,7 +669,7 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 static void changed_remove(void *arg, const struct kddm_object *old)
 {
-	drop(arg, old->key);
+	drop_deleted(arg, old->key);
 	vips_apply(arg);
 	publish(arg, "removed", old);
 }
@@ -671,7 +683,7 @@ static void changed_reset(void *arg)
 		struct vip *v = &dp->vips[i];
 
 		if (v->used && !kddm_find(dp->netd->sets.vips, &v->key, sizeof(v->key)))
-			drop(dp, &v->key);
+			drop_deleted(dp, &v->key);
 	}
 	kddm_for_each(dp->netd->sets.vips, obj) load_vip(dp, obj);
 	vips_apply(dp);

@@ -90,6 +90,26 @@ void vips_host_apply(struct datapath *dp)
 	keep_nft_tables(dp);
 }
 
+static bool is_listener(void *arg, const struct sockdiag_sock *s)
+{
+	return 1u << s->state & SOCKDIAG_LISTEN;
+}
+
+/*
+ * No packet would ever end an idle connection, and no node could restore it. Listeners and UDP sockets stay,
+ * because they work again if the VIP returns.
+ */
+void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr)
+{
+	int n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, NULL);
+
+	if (n < 0)
+		log_err("cannot end the connections on the deleted VIP %s: %s", ipaddr_text(addr),
+			strerror(-n));
+	else if (n)
+		log_notice("ended %d connections on the deleted VIP %s", n, ipaddr_text(addr));
+}
+
 json_t *vips_host_problem(const struct datapath *dp)
 {
 	if (!dp->host.error || !dp->host.n)

@@ -24,6 +24,8 @@ struct vips_host {
 int vips_host_rules(struct datapath *dp);
 /* Applies the other settings. Call this regularly too, because the kernel reports no change of some. */
 void vips_host_apply(struct datapath *dp);
+/* Aborts the TCP connections on a VIP that the cluster no longer has. */
+void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */
 int vips_host_arp_ignore(const struct vip *v);
 /* Returns a problem for `status`, or NULL. */

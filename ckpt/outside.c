@@ -20,6 +20,7 @@
 #include "ckpt/sockets/passed.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
+#include "ckpt/sockets/unassigned.h"
 #include "ckpt/task/tasks.h"
 #include "ckpt/check/verify.h"
 #include "userland/lib/util/cleanup.h"
@@ -153,7 +154,7 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 
 static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 {
-	bool written = ckpt_options_save(all, o->dir) == 0 &&
+	bool written = ckpt_options_save(all, o->dir) == 0 && unassigned_save(all, o->dir) == 0 &&
 		       ckpt_queues_save(all, o->dir, o->accepts, loopback_take_record) == 0;
 	int err = loopback_send_records(o->streams, o->dir, error);
 
@@ -351,8 +352,9 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 		o->lost("unread datagrams from local senders were lost", err, "the senders must repeat them");
 	err = socket_state_restore(o->pids, o->dir);
 	if (err < 0)
-		o->lost("a pending socket error or unread data of a UNIX socket was lost", err,
-			RESTART_IF_STUCK);
+		o->lost("a pending socket error, the addresses of a closed connection or unread data of a "
+			"UNIX socket was lost",
+			err, RESTART_IF_STUCK);
 	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);
 	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)

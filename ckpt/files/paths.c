@@ -243,7 +243,8 @@ static int find_real(const struct name *name, char real[PATH_MAX])
 		dir[n > 1 ? n : 0] = '\0';
 		if (snprintf(real, PATH_MAX, "%s%s%s", dir, *last || !*dir ? "/" : "", last) >= PATH_MAX)
 			return -ENAMETOOLONG;
-		if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISLNK(st.st_mode))
+		if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISLNK(st.st_mode) ||
+		    S_ISLNK(name->mode)) /* the program has opened the link itself, with O_PATH */
 			return 0;
 		err = st.st_uid == geteuid() ? follow(above, last, dir, at) : -ELOOP;
 	}

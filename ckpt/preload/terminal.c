@@ -32,6 +32,7 @@
 #include "ckpt/preload/aio_wait.h"
 #include "ckpt/preload/hide.h"
 #include "ckpt/preload/huge_pages.h"
+#include "ckpt/preload/links.h"
 #include "ckpt/preload/memory.h"
 #include "ckpt/preload/mqueue.h"
 #include "ckpt/preload/sockets.h"
@@ -247,7 +248,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		va_end(more);
 	}
 	huge_pages_before_open(dir, path);
-	fd = (int)syscall(SYS_openat, dir, path, flags, mode);
+	fd = (int)syscall(SYS_openat, dir, path, links_open_flags(dir, path, flags), mode);
 	memory_opened(path);
 	return fd;
 }

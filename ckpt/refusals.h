@@ -40,6 +40,7 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   PATH           a file or directory:
  *       "size"     -1 for a directory
  *       "grows"    open for writing
+ *       "code"     mapped with PROT_EXEC
  *       "cwd"      length of the prefix of PATH that is a working directory, to suggest for --data
  *       "owner"    [uid, gid]; omitted for logs opened by root
  *       "own"      the process's user owns the file
@@ -58,8 +59,10 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/net/interface.h
  *   ^PATH          the executable of a process: {}
  *   ~NAME          a user who must have the same UID: {"uid"}
- *   !SYSCTL        a limit of the kernel: {"least"}; "besides" names the sysctl that counts its present use,
+ *   !SYSCTL        a limit of the kernel: {"least"} or {"most"}; "besides" names the sysctl that counts its present use,
  *                  and "smallest_ring" is the number of requests of the smallest Linux AIO context
+ *   &PORT/PROTOCOL the sockets on a port: {"bound", "reused"}; the latter may share it with another program
+ *   *TEXT          something that the target tries out: {"kind"}; see netd/moves/check/move_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_files(const pid_t *pids, char *const *data);

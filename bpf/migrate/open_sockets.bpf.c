@@ -331,6 +331,7 @@ __noinline int describe(struct open_socket *out, __u64 address)
 	out->protocol = BPF_CORE_READ(sk, sk_protocol);
 	out->error = (__u16)BPF_CORE_READ(sk, sk_err);
 	out->flags = common_flags(sk);
+	out->queued = BPF_CORE_READ(sk, sk_receive_queue.qlen);
 	if (out->family == AF_INET || out->family == AF_INET6) {
 		read_addresses(out, sk);
 		out->flags |= ip_flags(out, sk) | transport_flags(out, sk);

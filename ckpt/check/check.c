@@ -7,6 +7,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <linux/netlink.h>
+#include <net/if.h>
 #include <poll.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -304,15 +306,33 @@ static bool reconnects_by_name(int fd, bool follow)
 	return node_names_at(&peer, len) || (!follow && len > offsetof(struct sockaddr_un, sun_path));
 }
 
+/* CRIU connects a datagram socket to its peer by name, unless the two are connected to each other. */
+static void check_own_peer(struct check *c, const struct ckpt_fd *f, int fd, ino_t peer)
+{
+	struct sockaddr_un name;
+	socklen_t len = sizeof(name);
+
+	if (unix_pairs_peer(&c->pairs, peer) != f->st.st_ino &&
+	    getpeername(fd, (struct sockaddr *)&name, &len) == 0 &&
+	    len <= offsetof(struct sockaddr_un, sun_path))
+		check_refuse_fd(c, f, "the unnamed peer of this datagram socket has been connected elsewhere",
+				"make the program close this socket");
+}
+
+static void check_fd(void *arg, const struct ckpt_fd *f);
+
 static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	int type = int_option(fd, SO_TYPE);
 	json_t *refusals = c->refusals;
 	ino_t peer;
 
+	check_passed_fds(c, f, fd, check_fd);
 	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->split_conns))
 		return;
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
+	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
+		check_own_peer(c, f, fd, peer);
 	if (!peer || is_own_socket(c, peer) || check_in_flight(c, peer))
 		return;
 	if (c->split_conns && can_relay(f, fd))
@@ -324,6 +344,21 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 	c->refusals = refusals;
 }
 
+/* CRIU joins the groups with bind(), which has 32 bits for them and gives the socket an address. */
+static bool has_unsupported_groups(int fd)
+{
+	uint32_t groups[32] = {0}, high = 0;
+	struct sockaddr_nl at = {0};
+	socklen_t len = sizeof(groups), at_len = sizeof(at);
+
+	if (getsockopt(fd, SOL_NETLINK, NETLINK_LIST_MEMBERSHIPS, groups, &len) < 0 ||
+	    getsockname(fd, (struct sockaddr *)&at, &at_len) < 0)
+		return false;
+	for (size_t i = 1; i < sizeof(groups) / sizeof(*groups); i++)
+		high |= groups[i];
+	return high || (len && !at.nl_pid);
+}
+
 static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -331,6 +366,19 @@ static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
 	if (poll(&p, 1, 0) > 0)
 		check_refuse_fd(c, f, "this netlink socket has unread messages",
 				"try again after the program has read them");
+	if (has_unsupported_groups(fd))
+		check_refuse_fd(c, f,
+				"a netlink socket that has joined a group above 32, or any group without "
+				"bind(), cannot be migrated",
+				"make the program close it");
+}
+
+static bool has_deleted_interface(int fd)
+{
+	char name[IFNAMSIZ];
+	socklen_t len = sizeof(name);
+
+	return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 && errno == ENODEV;
 }
 
 static void check_socket(struct check *c, const struct ckpt_fd *f)
@@ -341,6 +389,9 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 
 	if (fd < 0)
 		return;
+	if (has_deleted_interface(fd))
+		check_refuse_fd(c, f, "this socket is bound to an interface that has been deleted",
+				"make the program close it");
 	domain = int_option(fd, SO_DOMAIN);
 	switch (domain) {
 	case AF_INET:
@@ -411,6 +462,8 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 {
 	struct check *c = arg;
 
+	if (check_descriptor(c, f))
+		return;
 	check_shm(c, f->pid, f->fd, f->link);
 	check_secret(c, f->pid, f->fd, f->link);
 	check_event_fd(c, f);
@@ -567,6 +620,8 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	for (const pid_t *p = pids; p && *p; p++) {
 		check_namespaces(&c, *p);
 		check_limits(&c, *p);
+		check_signals(&c, *p);
+		check_mappings(&c, *p);
 		if (tracer_of(*p))
 			check_refuse(&c, *p, -1, "", "a debugger is attached to this process",
 				     "detach gdb or strace first");

@@ -42,6 +42,24 @@ void check_reopening(struct check *c);
  */
 void needs_kernel(json_t *list, const pid_t *pids);
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy);
+void needs_limit(json_t *list, const char *sysctl, long least, long granted);
+
+/* needs_network.c */
+void needs_network(json_t *list, const pid_t *pids);
+
+/* check_descriptors.c. check_descriptor() returns true if it has refused the fd. */
+bool check_descriptor(struct check *c, const struct ckpt_fd *f);
+void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
+		      void (*check_fd)(void *c, const struct ckpt_fd *f));
+
+/* check_epoll.c */
+void check_epoll(struct check *c, const struct ckpt_fd *f);
+
+/* check_signals.c */
+void check_signals(struct check *c, pid_t pid);
+
+/* check_mappings.c */
+void check_mappings(struct check *c, pid_t pid);
 
 /* check_aio.c. needs_aio_rings() adds to a ckpt_files() list. */
 void check_aio_polls(struct check *c);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Checks for descriptors and IPC objects that a migration cannot preserve in full; see ckpt/events. */
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
@@ -12,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ckpt/check/check.h"
 #include "ckpt/check/check_events.h"
 #include "ckpt/criu/terminals.h"
 #include "ckpt/proc/mqueue_fd.h"
@@ -20,7 +22,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#define OWN_IPC "restart the application without --ipc host"
+#define OWN_IPC		   "restart the application without --ipc host"
+#define CRIU_MESSAGE_BYTES 8192
 
 static bool has_unread(const struct ckpt_fd *f)
 {
@@ -89,6 +92,12 @@ void check_event_fd(struct check *c, const struct ckpt_fd *f)
 		check_refuse_fd(
 			c, f, "a fanotify mark on a whole file system cannot be migrated",
 			"make the program mark mounts or directories, or restart it on the target node");
+	else if (strcmp(f->link, "anon_inode:[timerfd]") == 0 &&
+		 fds_info(f, "clockid: %u") >= CLOCK_REALTIME_ALARM)
+		check_refuse_fd(c, f, "a timerfd on an alarm clock cannot be migrated",
+				"make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
+	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
+		check_epoll(c, f);
 	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
 		check_pidfd(c, f);
 	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&
@@ -158,6 +167,29 @@ static void check_host_ipc(struct check *c)
 			   OWN_IPC);
 }
 
+/* Copying a message into a smaller buffer fails with E2BIG or EINVAL, and ENOMSG ends the queue. */
+static bool has_large_message(void)
+{
+	struct {
+		long type;
+		char text[CRIU_MESSAGE_BYTES];
+	} copy;
+	struct msginfo all;
+	struct msqid_ds queue;
+
+	for (int i = msgctl(0, MSG_INFO, (struct msqid_ds *)&all); i >= 0 && all.msgmax > CRIU_MESSAGE_BYTES;
+	     i--) {
+		int id = msgctl(i, MSG_STAT_ANY, &queue);
+
+		for (msgqnum_t n = 0; id >= 0 && queue.msg_cbytes > sizeof(copy.text) && n < queue.msg_qnum;
+		     n++)
+			if (msgrcv(id, &copy, sizeof(copy.text), (long)n, MSG_COPY | IPC_NOWAIT) < 0 &&
+			    (errno == E2BIG || errno == EINVAL))
+				return true;
+	}
+	return false;
+}
+
 static void check_own_ipc(struct check *c)
 {
 	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
@@ -166,6 +198,10 @@ static void check_own_ipc(struct check *c)
 	if (own < 0 || spaces_enter(c->root, "ipc", CLONE_NEWIPC) < 0)
 		return;
 	empty = spaces_ipc_empty();
+	if (!empty && has_large_message())
+		check_refuse(c, c->root, -1, "",
+			     "an unread System V message of more than 8,192 bytes cannot be migrated",
+			     "try again after the program has read it");
 	setns(own, CLONE_NEWIPC);
 	if (!empty)
 		check_note(c, c->root, -1, "",
@@ -178,6 +214,6 @@ void check_ipc(struct check *c)
 {
 	if (c->ipc_host && c->pids)
 		check_host_ipc(c);
-	else if (c->notes)
+	else if (c->pids)
 		check_own_ipc(c);
 }

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Checks for parent and session relationships that CRIU cannot restore. */
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/types.h>
 
 #include "ckpt/check/proctree.h"
 #include "ckpt/check/check.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 static const struct {
@@ -20,6 +24,8 @@ static const struct {
 	[PROCTREE_HEADLESS] =
 		{"the main thread of this process has exited while other threads are still running",
 		 "make the main thread wait for the other threads"},
+	[PROCTREE_DESERTED] = {"the leader of this process's group has joined another process group",
+			       "wait until one of the two processes has exited"},
 };
 
 static pid_t to_host_pid(const pid_t *pids, pid_t inner)
@@ -29,12 +35,34 @@ static pid_t to_host_pid(const pid_t *pids, pid_t inner)
 	return *pids;
 }
 
+/* Returns the foreground process group of the process's terminal, or a value below 1 if it has none. */
+static pid_t foreground_group(pid_t pid)
+{
+	_procfs_ struct procfs stat = procfs_open(pid, "stat");
+	const char *fields = procfs_next_line(&stat) ? strrchr(stat.line, ')') : NULL;
+	int group = 0;
+
+	return fields && sscanf(fields, ") %*c %*d %*d %*d %*d %d", &group) == 1 ? group : 0;
+}
+
+static void check_foreground(struct check *c, pid_t pid)
+{
+	pid_t group = getsid(pid) == pid ? foreground_group(pid) : 0;
+
+	if (group > 0 && kill(-group, 0) < 0 && errno == ESRCH)
+		check_refuse(c, pid, -1, "",
+			     "the foreground process group of this process's terminal has exited",
+			     "try again after the shell has taken the terminal back");
+}
+
 void check_process_tree(struct check *c)
 {
 	_cleanup_(proctree_free) struct proctree all = {0};
 	const struct proctree_process *who;
 	enum proctree_problem odd;
 
+	for (const pid_t *p = c->pids; p && *p; p++)
+		check_foreground(c, *p);
 	if (proctree_of_processes(&all, c->pids) < 0)
 		return; /* a process exited during the scan */
 	odd = proctree_find_unrestorable(&all, fds_inner_pid(c->root), &who);

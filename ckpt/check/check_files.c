@@ -47,6 +47,18 @@ static bool lacks_file_handles(pid_t pid, unsigned int device)
 	return false;
 }
 
+/* Pipes, sockets and memfds are on file systems that are mounted nowhere. */
+static bool is_mounted(pid_t pid, unsigned int device)
+{
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
+
+	while (procfs_next_mount(&mounts, &mount))
+		if (mount.device == device)
+			return true;
+	return false;
+}
+
 bool check_watches(const struct check *c, const struct ckpt_fd *f)
 {
 	unsigned int device, last = 0;
@@ -60,7 +72,9 @@ bool check_watches(const struct check *c, const struct ckpt_fd *f)
 	while (info && !lost && fgets(line, sizeof(line), info)) {
 		if (!root_parse_watch(line, &inode, &device) || device == last)
 			continue;
-		lost = !root_is_searched(f->pid, c->data, device) && lacks_file_handles(f->pid, device);
+		lost = !root_is_searched(f->pid, c->data, device) &&
+		       (lacks_file_handles(f->pid, device) ||
+			(!is_mounted(*c->pids, device) && !is_mounted(0, device)));
 		last = device;
 	}
 	if (info)

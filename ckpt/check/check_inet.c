@@ -113,6 +113,12 @@ static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
 				"try again after the program has read the data");
 }
 
+static bool is_supported(int protocol)
+{
+	return protocol == IPPROTO_TCP || protocol == IPPROTO_UDP || protocol == IPPROTO_UDPLITE ||
+	       protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6;
+}
+
 void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
@@ -126,7 +132,10 @@ void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
 		check_refuse_fd(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
 		return;
 	}
-	if (protocol == IPPROTO_TCP)
+	if (!is_supported(protocol) && sockopt_get(fd, SOL_SOCKET, SO_TYPE) != SOCK_RAW)
+		check_refuse_fd(c, f, "CRIU does not support the protocol of this socket",
+				"make the program use TCP or UDP");
+	else if (protocol == IPPROTO_TCP)
 		check_tcp(c, f, fd);
 	else
 		check_multicast(c, f, fd);

@@ -4,21 +4,20 @@
  * freeze.
  */
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 
 #include "ckpt/check/check.h"
+#include "ckpt/criu/criu.h"
 #include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/util/dirs.h"
 
 #define CRIU_FDS	2    /* fds that CRIU opens inside a process */
 #define CRIU_PIPES	1024 /* most pipes, and most FIFOs, whose data CRIU can save */
-#define CRIU_CODE_KIB	256
-#define CRIU_THREAD_KIB 32
-
-#define STANDARD_SIGNALS 31 /* the others are real-time signals, which are queued */
+#define CRIU_GROUPS	900
+#define CRIU_LINE_BYTES 4000
 
 static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 {
@@ -53,7 +52,6 @@ static void check_open_files(struct check *c, pid_t pid)
 	}
 }
 
-/* CRIU maps its code and a stack for each thread into the process. */
 static void check_address_space(struct check *c, pid_t pid)
 {
 	struct rlimit space;
@@ -61,8 +59,8 @@ static void check_address_space(struct check *c, pid_t pid)
 
 	if (prlimit(pid, RLIMIT_AS, NULL, &space) < 0 || space.rlim_cur == RLIM_INFINITY)
 		return;
-	needed_kib = procfs_status(pid, "VmSize", 0, 0) + CRIU_CODE_KIB +
-		     procfs_status(pid, "Threads", 0, 0) * CRIU_THREAD_KIB;
+	needed_kib =
+		procfs_status(pid, "VmSize", 0, 0) + criu_parasite_kib(procfs_status(pid, "Threads", 0, 0));
 	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
 		check_refuse(c, pid, -1, "",
 			     "this process has reached its address space limit, and CRIU needs to map its "
@@ -70,42 +68,30 @@ static void check_address_space(struct check *c, pid_t pid)
 			     "raise the limit with `prlimit --pid PID --as=BYTES`");
 }
 
-/* CRIU queues the pending signals again under the process's limit, which counts all signals of its user. */
-static void check_pending_signals(struct check *c, pid_t pid)
+/* CRIU reads the groups into one page, and their line of the status file into another. */
+static void check_groups(struct check *c, pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
-	unsigned long long queued = 0, limit = 0, set, pending = 0;
+	size_t groups = 0;
 
 	while (procfs_next_line(&status)) {
-		sscanf(status.line, "SigQ: %llu/%llu", &queued, &limit);
-		if (sscanf(status.line, "SigPnd: %llx", &set) == 1 ||
-		    sscanf(status.line, "ShdPnd: %llx", &set) == 1)
-			pending |= set;
-	}
-	if (queued > limit && pending >> STANDARD_SIGNALS)
-		check_refuse(c, pid, -1, "", "this process has more pending signals than its limit allows",
-			     "raise the limit with `prlimit --pid PID --sigpending=NUMBER`");
-}
-
-/* The kernel keeps such a timer, but does not let CRIU create one. */
-static void check_timers(struct check *c, pid_t pid)
-{
-	_procfs_ struct procfs timers = procfs_open(pid, "timers");
-	int tid;
-
-	while (procfs_next_line(&timers))
-		if (sscanf(timers.line, "notify: %*[a-z]/tid.%d", &tid) == 1 && tgkill(pid, tid, 0) < 0)
+		if (strncmp(status.line, "Groups:", 7) != 0)
+			continue;
+		for (const char *at = status.line; *at; at++)
+			groups += *at == ' ';
+		if (groups > CRIU_GROUPS || strlen(status.line) > CRIU_LINE_BYTES)
 			check_refuse(c, pid, -1, "",
-				     "a POSIX timer that signals an exited thread cannot be migrated",
-				     "make the program call timer_delete() before the thread exits");
+				     "this process has more supplementary groups than CRIU can save",
+				     "run the program as a user with at most 350 groups");
+		return;
+	}
 }
 
 void check_limits(struct check *c, pid_t pid)
 {
 	check_open_files(c, pid);
 	check_address_space(c, pid);
-	check_pending_signals(c, pid);
-	check_timers(c, pid);
+	check_groups(c, pid);
 }
 
 void check_many_pipes(struct check *c)

@@ -3,6 +3,7 @@
  * Checks that CRIU can save each file that the processes use. It copies a deleted file into the images, up to a
  * limit. Every other file must still be reachable under its path.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -14,7 +15,8 @@
 #include "ckpt/criu/criu.h"
 #include "userland/lib/kernel/procfs.h"
 
-#define BLOCK_BYTES 512 /* the unit of st_blocks */
+#define BLOCK_BYTES	  512		   /* the unit of st_blocks */
+#define CRIU_GHOST_SUFFIX ".cr.FFFF.ghost" /* CRIU recreates a deleted file under such a name */
 
 struct reopening {
 	struct check *check;
@@ -32,8 +34,14 @@ static bool is_shared_memory(const char *name)
 	return false;
 }
 
-static void check_deleted(struct check *c, const struct ckpt_file *f)
+/* `name` lacks the suffix that /proc adds. */
+static void check_deleted(struct check *c, const struct ckpt_file *f, const char *name)
 {
+	if (!f->st.st_nlink && !S_ISDIR(f->st.st_mode) && !is_shared_memory(f->name) &&
+	    strlen(basename(name)) > NAME_MAX - strlen(CRIU_GHOST_SUFFIX))
+		check_refuse(c, f->pid, f->fd, f->name,
+			     "a deleted file whose name has more than 241 bytes cannot be migrated",
+			     "make the program close it");
 	if (!f->st.st_nlink && f->st.st_blocks > CRIU_GHOST_LIMIT / BLOCK_BYTES && !is_shared_memory(f->name))
 		check_refuse(c, f->pid, f->fd, f->name,
 			     "a deleted file of more than 1 GiB cannot be migrated",
@@ -108,9 +116,20 @@ static void check_file(void *arg, const struct ckpt_file *f)
 
 	snprintf(name, sizeof(name), "%s", f->name);
 	if (check_cut_deleted(name))
-		check_deleted(r->check, f);
+		check_deleted(r->check, f, name);
 	else if (r->viewer && f->st.st_nlink && !files_is_virtual(name))
 		check_reachable(r, f);
+}
+
+static void check_working_directory(struct check *c, pid_t pid)
+{
+	char link[64], path[PATH_MAX];
+
+	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
+	if (readlink(link, path, sizeof(path)) < 0 && errno == ENAMETOOLONG)
+		check_refuse(c, pid, -1, "",
+			     "a working directory whose path is longer than 4,095 bytes cannot be migrated",
+			     "make the program leave it, or move the directory");
 }
 
 void check_reopening(struct check *c)
@@ -123,4 +142,6 @@ void check_reopening(struct check *c)
 	if (!r.viewer && c->pids && *c->pids) /* an image's program has no ssi-init, but its parent will do */
 		r.viewer = procfs_stat(*c->pids).parent;
 	files_each(c->pids, check_file, &r);
+	for (const pid_t *p = c->pids; p && *p; p++)
+		check_working_directory(c, *p);
 }

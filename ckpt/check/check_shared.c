@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "ckpt/check/check.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 #define RETRIES	 50
@@ -62,6 +63,22 @@ static void refuse_shared(struct check *c, pid_t a, pid_t b, const char *name)
 	check_refuse(c, b, -1, "", reason, "make the program use threads or ordinary processes");
 }
 
+/* CRIU restores a shared fd table by inheritance, so only one of the processes that have it may begin with it. */
+static void check_fd_tables(struct check *c, pid_t *pids, size_t n)
+{
+	pid_t first = 0;
+
+	qsort_r(pids, n, sizeof(*pids), by_kcmp, &(int){KCMP_FILES});
+	for (size_t i = 0; i < n; i++) {
+		if (check_is_zombie(pids[i]) ||
+		    compare(pids[i], procfs_stat(pids[i]).parent, KCMP_FILES) == 0)
+			continue;
+		if (first && compare(first, pids[i], KCMP_FILES) == 0)
+			refuse_shared(c, first, pids[i], "file descriptors (CLONE_FILES)");
+		first = pids[i];
+	}
+}
+
 void check_shared(struct check *c)
 {
 	static const struct {
@@ -84,4 +101,6 @@ void check_shared(struct check *c)
 			if (stays_shared(sorted[i - 1], sorted[i], what, &looks))
 				refuse_shared(c, sorted[i - 1], sorted[i], all[k].name);
 	}
+	if (sorted)
+		check_fd_tables(c, sorted, n);
 }

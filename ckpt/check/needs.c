@@ -10,13 +10,12 @@
  * files, PID files and the directories that hold them or sockets. The program's other runtime files there
  * are copied (runfiles.c).
  */
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <linux/un.h>
-#include <netinet/tcp.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,7 +52,7 @@
 struct files {
 	json_t *list; /* see ckpt_files() */
 	char *const *data;
-	bool addresses; /* also list socket addresses */
+	bool addresses; /* the list is for the check, and not only for its logs */
 	size_t bytes;	/* estimated size of the file and directory entries */
 	struct created created;
 	off_t runfiles;	   /* total bytes of runtime files */
@@ -87,15 +86,32 @@ static void set_owner(const struct files *fs, json_t *file, const struct stat *s
 	json_object_set_new(file, "own", json_boolean(fs->user == st->st_uid));
 }
 
+/* JSON cannot hold a name that is not UTF-8. The target checks only that such a file exists. */
+static void add_binary_name(struct files *fs, const char *path, const char *shown)
+{
+	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
+
+	if (!fs->addresses || image_root.file || runfiles_place(path) || files_is_log(path) ||
+	    check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
+		return;
+	for (size_t i = 0; path[i] && i < PATH_MAX - 1; i++)
+		snprintf(hex + 2 * i, 3, "%02hhx", path[i]);
+	snprintf(key, sizeof(key), "*%s", shown);
+	fs->bytes += strlen(key) + strlen(hex) + FILE_BYTES;
+	json_object_set_new(fs->list, key, json_pack("{ss ss}", "kind", "name", "hex", hex));
+}
+
 /* `log` describes how to create the file if the target lacks it. If NULL, the file must exist. */
 static void add_file(struct files *fs, const char *path, const struct stat *st, bool grows, json_t *log)
 {
 	json_t *o = jsonline_string(path, PATH_MAX), *file;
 	const char *key = json_string_value(o);
 
-	if (key && strcmp(key, path) == 0 && path[0] == '/' && !check_in_data_dirs(fs->data, path) &&
-	    !files_is_virtual(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
-	    fs->bytes < FILES_BYTES && !is_listed(fs, key, grows, log)) {
+	if (key && strcmp(key, path) != 0)
+		add_binary_name(fs, path, key);
+	else if (key && path[0] == '/' && !check_in_data_dirs(fs->data, path) && !files_is_virtual(path) &&
+		 (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && fs->bytes < FILES_BYTES &&
+		 !is_listed(fs, key, grows, log)) {
 		fs->bytes += strlen(key) + FILE_BYTES;
 		file = json_pack("{sI sb sI sI}", "size",
 				 (json_int_t)(!S_ISREG(st->st_mode) ? -1
@@ -194,20 +210,24 @@ static void add_parent_dirs(void *fs, const char *path)
 	runfiles_place(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
 }
 
-/* CRIU adds each watch again by its path. */
-static void add_watched(void *arg, const char *path)
+/* Adds a file whose content does not matter, unless it migrates with the application. */
+static void need_name(struct files *fs, const char *path, const char *reason)
 {
-	struct files *fs = arg;
+	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES || files_is_virtual(path) ||
+	    check_in_data_dirs(fs->data, path) || json_object_get(fs->created.paths, path))
+		return;
+	fs->bytes += strlen(path) + 2 * FILE_BYTES;
+	needs_path(fs->list, path, reason,
+		   "copy it to the target node, or pass its directory to ssi-run --data");
+}
 
-	if (path[strlen(path) - 1] == '/') {
+/* CRIU adds each watch again by its path. */
+static void add_watched(void *fs, const char *path)
+{
+	if (path[strlen(path) - 1] == '/')
 		add_parent_dirs(fs, path);
-	} else if (fs->addresses && !image_root.file && fs->bytes < FILES_BYTES && !files_is_virtual(path) &&
-		   !check_in_data_dirs(fs->data, path) && !json_object_get(fs->created.paths, path)) {
-		fs->bytes += strlen(path) + 2 * FILE_BYTES;
-		needs_path(fs->list, path,
-			   "a file that the application watches is missing on the target node",
-			   "copy it to the target node, or pass its directory to ssi-run --data");
-	}
+	else
+		need_name(fs, path, "a file that the application watches is missing on the target node");
 }
 
 /* The target creates the missing directories of a log. Those that exist may have any owner. */
@@ -223,55 +243,6 @@ static void add_log_dirs(struct files *fs, const char *log)
 		add_dir(fs, dir, &in, &st);
 		json_object_del(json_object_get(fs->list, dir), "owner");
 	}
-}
-
-/* Returns false for a wildcard or loopback address. */
-static bool address_text(const struct in6_addr *six, char text[INET6_ADDRSTRLEN])
-{
-	const uint32_t *four = &six->s6_addr32[3];
-
-	if (!IN6_IS_ADDR_V4MAPPED(six))
-		return !IN6_IS_ADDR_UNSPECIFIED(six) && !IN6_IS_ADDR_LOOPBACK(six) &&
-		       inet_ntop(AF_INET6, six, text, INET6_ADDRSTRLEN);
-	return *four != INADDR_ANY && ntohl(*four) >> 24 != IN_LOOPBACKNET &&
-	       inet_ntop(AF_INET, four, text, INET6_ADDRSTRLEN);
-}
-
-/* Returns true for a TCP connection that was reset, or that both sides have closed. */
-static bool is_closed_connection(int fd)
-{
-	struct sockaddr_in peer; /* SO_PEERNAME rejects a buffer that is larger than the address */
-	struct tcp_info info;
-	socklen_t len = sizeof(info), address_len = sizeof(peer);
-
-	/* Unlike getpeername(), SO_PEERNAME also reports a former peer. */
-	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_state == TCP_CLOSE &&
-	       getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &peer, &address_len) == 0;
-}
-
-/*
- * Gets the local address that the socket requires, as text. A connected datagram socket can send from any
- * address, and a closed connection is restored without one.
- */
-static bool own_address(int fd, char text[INET6_ADDRSTRLEN])
-{
-	struct sockaddr_storage at, to;
-	struct in6_addr mapped = {.s6_addr32[2] = htonl(0xffff)};
-	socklen_t len = sizeof(at), to_len = sizeof(to);
-	int type = 0, free_bind = 0;
-
-	if (getsockname(fd, (struct sockaddr *)&at, &len) < 0 ||
-	    (at.ss_family != AF_INET && at.ss_family != AF_INET6) || is_closed_connection(fd))
-		return false;
-	len = sizeof(type);
-	getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len);
-	len = sizeof(free_bind);
-	getsockopt(fd, IPPROTO_IP, IP_FREEBIND, &free_bind, &len);
-	if (free_bind || (type != SOCK_STREAM && getpeername(fd, (struct sockaddr *)&to, &to_len) == 0))
-		return false;
-	mapped.s6_addr32[3] = ((struct sockaddr_in *)&at)->sin_addr.s_addr;
-	return address_text(at.ss_family == AF_INET6 ? &((struct sockaddr_in6 *)&at)->sin6_addr : &mapped,
-			    text);
 }
 
 /*
@@ -342,41 +313,20 @@ static void add_abstract(struct files *fs, int fd)
 	json_object_set_new(fs->list, key, json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
 }
 
-/* The record does not distinguish a closed connection from a socket that is only bound. */
-static bool is_plain_and_closed(const struct ckpt_fd *f)
-{
-	_close_ int fd = f->socket.state == TCP_CLOSE ? fds_get(f) : -1;
-
-	return fd >= 0 && is_closed_connection(fd);
-}
-
-static void add_plain_socket(struct files *fs, const struct ckpt_fd *f)
-{
-	char text[INET6_ADDRSTRLEN];
-	struct in6_addr local;
-
-	memcpy(&local, f->socket.local, sizeof(local));
-	if (fs->addresses && !(f->socket.flags & OPEN_SOCKET_FREEBIND) && address_text(&local, text) &&
-	    !json_object_get(fs->list, text) && !is_plain_and_closed(f))
-		json_object_set_new(fs->list, text, json_object());
-}
-
 static void add_socket(struct files *fs, const struct ckpt_fd *f)
 {
 	_close_ int fd = fds_get(f);
-	char text[INET6_ADDRSTRLEN];
 	struct sockaddr_un un = {0};
 	socklen_t len = sizeof(un) - 1;
 
 	if (fs->addresses && fd >= 0)
 		check_add_groups(fs->list, fd);
-	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&un, &len) == 0 && un.sun_family == AF_UNIX) {
-		if (*un.sun_path && !image_root.file) /* the paths in an image's root are private */
-			add_unix(fs, f, fd, &un);
-		else if (!*un.sun_path && fs->addresses)
-			add_abstract(fs, fd);
-	} else if (fs->addresses && fd >= 0 && own_address(fd, text) && !json_object_get(fs->list, text))
-		json_object_set_new(fs->list, text, json_object());
+	if (fd < 0 || getsockname(fd, (struct sockaddr *)&un, &len) < 0 || un.sun_family != AF_UNIX)
+		return;
+	if (*un.sun_path && !image_root.file) /* the paths in an image's root are private */
+		add_unix(fs, f, fd, &un);
+	else if (!*un.sun_path && fs->addresses)
+		add_abstract(fs, fd);
 }
 
 static void add_pipe(struct files *fs, const struct ckpt_fd *f)
@@ -428,10 +378,9 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, i
  * target must therefore share. That does not apply to program files, which netd sends, or to the lower layers of
  * an overlay, which CRIU copies.
  */
-static void need_link_dir(struct files *fs, const struct ckpt_fd *f, const char *name)
+static void need_link_dir(struct files *fs, const char *link, const char *name)
 {
 	static char *const programs[] = {"/usr", "/lib", "/opt", NULL};
-	_close_ int fd = fds_get(f);
 	char dir[PATH_MAX];
 	struct statfs type;
 	struct stat st;
@@ -439,8 +388,8 @@ static void need_link_dir(struct files *fs, const struct ckpt_fd *f, const char 
 
 	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
 	if (image_root.file || files_is_virtual(name) || check_in_data_dirs(programs, name) ||
-	    check_in_data_dirs(fs->data, name) || fstatfs(fd, &type) < 0 ||
-	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_inside(f->pid, dir, &st) < 0)
+	    check_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
+	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_inside(fs->pid, dir, &st) < 0)
 		return;
 	need = needs_path(
 		fs->list, dir,
@@ -450,44 +399,38 @@ static void need_link_dir(struct files *fs, const struct ckpt_fd *f, const char 
 	json_object_set_new(need, "inode", json_integer((json_int_t)st.st_ino));
 }
 
-/* A running process may have closed the fd, or reused its number, since it was listed. */
-static bool is_still_open(const struct ckpt_fd *f)
+/* `link` is the file's link in /proc. CRIU restores anonymous shared memory as a memfd too. */
+static void add_deleted(struct files *fs, const char *link, const char *name, const struct stat *st)
 {
-	char path[64];
-	struct stat st;
-
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
-	return stat(path, &st) == 0 && st.st_ino == f->st.st_ino && st.st_dev == f->st.st_dev;
+	if (st->st_nlink)
+		need_link_dir(fs, link, name);
+	else if (st->st_mode & S_IXUSR &&
+		 (strncmp(name, "/memfd:", 7) == 0 || strcmp(name, "/dev/zero") == 0))
+		json_object_set_new(fs->list, "!vm.memfd_noexec", json_pack("{si}", "most", 0));
 }
 
-static void add_fd(void *arg, const struct ckpt_fd *f)
+/* A running process may have closed the fd, or reused its number, since it was listed. */
+static bool is_still_open(const char *link, const struct ckpt_fd *f)
 {
-	struct files *fs = arg;
-	char name[PATH_MAX];
-	json_t *log;
-	int flags;
+	struct stat st;
 
-	select_process(fs, f->pid);
-	if (open_socket_is_plain(&f->socket))
-		add_plain_socket(fs, f);
-	else if (S_ISSOCK(f->st.st_mode))
-		add_socket(fs, f);
-	if (S_ISFIFO(f->st.st_mode))
-		add_pipe(fs, f);
-	if (strcmp(f->link, "anon_inode:inotify") == 0)
-		check_watched(f, add_watched, fs);
-	if ((!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode)) || is_mqueue(f->pid, f->fd, &f->st))
-		return;
-	flags = fds_info(f, "flags: %o");
+	return stat(link, &st) == 0 && st.st_ino == f->st.st_ino && st.st_dev == f->st.st_dev;
+}
+
+static void add_open_file(struct files *fs, const struct ckpt_fd *f)
+{
+	int flags = fds_info(f, "flags: %o");
+	char name[PATH_MAX], link[64];
+	json_t *log;
+
 	snprintf(name, sizeof(name), "%s", f->link);
-	if (flags < 0 || !is_still_open(f))
+	snprintf(link, sizeof(link), "/proc/%d/fd/%d", f->pid, f->fd);
+	if (flags < 0 || !is_still_open(link, f) || add_own_dir(fs, name, &f->st))
 		return;
-	if (!f->st.st_nlink || add_own_dir(fs, name, &f->st))
+	if (check_cut_deleted(name))
+		add_deleted(fs, link, name, &f->st);
+	if (!f->st.st_nlink || strcmp(name, f->link) != 0)
 		return;
-	if (check_cut_deleted(name)) {
-		need_link_dir(fs, f, name);
-		return;
-	}
 	/*
 	 * The lease blocks the migration. Checking the file on either node would open it and break the lease.
 	 */
@@ -508,10 +451,39 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	json_decref(log);
 }
 
-static void add_mapped(struct files *fs, const char *path, const struct stat *st, bool writes)
+static void add_fd(void *arg, const struct ckpt_fd *f)
 {
-	add_file(fs, path, st, writes, NULL);
-	mark_runtime_file(fs, path, path, st);
+	struct files *fs = arg;
+
+	select_process(fs, f->pid);
+	if (S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket))
+		add_socket(fs, f);
+	if (S_ISFIFO(f->st.st_mode))
+		add_pipe(fs, f);
+	if (strcmp(f->link, "anon_inode:inotify") == 0 || strcmp(f->link, "anon_inode:[fanotify]") == 0)
+		check_watched(f, add_watched, fs);
+	if ((S_ISCHR(f->st.st_mode) || S_ISLNK(f->st.st_mode)) && f->st.st_nlink)
+		need_name(fs, f->link,
+			  "a device or symbolic link that the application has open is missing on the target "
+			  "node");
+	if ((S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode)) && !is_mqueue(f->pid, f->fd, &f->st))
+		add_open_file(fs, f);
+}
+
+static void add_mapped(struct files *fs, struct procfs_map *map)
+{
+	char link[96];
+	struct stat st;
+
+	snprintf(link, sizeof(link), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, fs->pid, map->start,
+		 map->end);
+	if (check_cut_deleted(map->path)) {
+		if (fs->addresses && stat(link, &st) == 0)
+			add_deleted(fs, link, map->path, &st);
+	} else if (check_stat_inside(fs->pid, map->path, &st) == 0) {
+		add_file(fs, map->path, &st, procfs_map_writes_file(map), NULL);
+		mark_runtime_file(fs, map->path, map->path, &st);
+	}
 }
 
 static void add_maps(struct files *fs, pid_t pid)
@@ -519,17 +491,31 @@ static void add_maps(struct files *fs, pid_t pid)
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
 	char last[PATH_MAX] = "";
-	struct stat st;
+	bool written = false;
 
 	while (procfs_next_map(&maps, &map)) {
-		char *file = map.path;
-
-		if (!*file || strcmp(file, last) == 0)
+		if (*map.path != '/')
 			continue;
-		snprintf(last, sizeof(last), "%s", file);
-		if (!check_cut_deleted(file) && file[0] == '/' && check_stat_inside(pid, file, &st) == 0)
-			add_mapped(fs, file, &st, procfs_map_writes_file(&map));
+		if (strcmp(map.path, last) != 0 || procfs_map_writes_file(&map) > written) {
+			snprintf(last, sizeof(last), "%s", map.path);
+			written = procfs_map_writes_file(&map);
+			add_mapped(fs, &map);
+		}
+		if (map.perms[2] == 'x')
+			json_object_set_new(json_object_get(fs->list, last), "code", json_true());
 	}
+}
+
+/* The directory of a chroot must exist, like the working directory. */
+static void add_root(struct files *fs, pid_t pid)
+{
+	char link[64], root[PATH_MAX] = "";
+	struct stat st;
+
+	snprintf(link, sizeof(link), "/proc/%d/root", pid);
+	if (!image_root.file && readlink(link, root, sizeof(root) - 1) > 1 && stat(link, &st) == 0 &&
+	    st.st_nlink && !add_own_dir(fs, root, &st))
+		add_file(fs, root, &st, false, NULL);
 }
 
 static void add_cwd(struct files *fs, pid_t pid)
@@ -647,6 +633,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 		select_process(&fs, *p);
 		add_maps(&fs, *p);
 		add_cwd(&fs, *p);
+		add_root(&fs, *p);
 	}
 	fds_each(pids, add_fd, &fs);
 	translate_image_paths(fs.list);
@@ -713,6 +700,14 @@ static void add_closed_files(json_t *files, const pid_t *pids, char *const *data
 	json_decref(created);
 }
 
+static bool has_key(json_t *files, const char *prefix, const char *path)
+{
+	char key[PATH_MAX + 2];
+
+	snprintf(key, sizeof(key), "%s%s", prefix, path);
+	return json_object_get(files, key);
+}
+
 /* The entry of a watched file that is also open says whether the target can create it. */
 static void drop_watched_duplicates(json_t *files)
 {
@@ -722,7 +717,8 @@ static void drop_watched_duplicates(json_t *files)
 
 	json_object_foreach_safe(files, next, key, file)
 	{
-		if (*key == '?' && json_object_get(files, key + 1))
+		if (*key == '?' && (has_key(files, "", key + 1) || has_key(files, "=", key + 1) ||
+				    has_key(files, "|", key + 1)))
 			json_object_del(files, key);
 	}
 }
@@ -788,6 +784,7 @@ json_t *ckpt_files(const pid_t *pids, char *const *data)
 	add_closed_files(files, pids, data);
 	drop_watched_duplicates(files);
 	needs_kernel(files, pids);
+	needs_network(files, pids);
 	check_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);

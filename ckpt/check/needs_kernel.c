@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <limits.h>
 #include <net/if.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -28,7 +29,7 @@
 
 struct kernel_needs {
 	json_t *list;
-	long mappings, fds, watches, ports, pid, huge_kib;
+	long mappings, fds, watches, inotifies, fanotifies, ports, pid, huge_kib;
 };
 
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy)
@@ -40,7 +41,7 @@ json_t *needs_path(json_t *list, const char *path, const char *reason, const cha
 	return json_object_get(list, key);
 }
 
-static void need_limit(json_t *list, const char *sysctl, long least, long granted)
+void needs_limit(json_t *list, const char *sysctl, long least, long granted)
 {
 	char key[64];
 
@@ -87,19 +88,23 @@ static void add_interface(json_t *list, int fd)
 		   "give the interface the same name on both nodes");
 }
 
-/* Returns "tcp" or "udp" if the socket needs its port for itself, else NULL. */
-static const char *exclusive_protocol(int fd)
+/* Returns "tcp" or "udp" if the restore can find the socket's port taken, else NULL. Connections share any port. */
+static const char *port_protocol(int fd)
 {
-	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
+	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL), type = sockopt_get(fd, SOL_SOCKET, SO_TYPE);
 
-	if (sockopt_get(fd, SOL_SOCKET, SO_REUSEPORT))
-		return NULL;
-	if (protocol == IPPROTO_TCP && sockopt_get(fd, SOL_SOCKET, SO_ACCEPTCONN))
+	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !check_has_had_peer(fd))
 		return "tcp";
-	return protocol == IPPROTO_UDP && sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
-			       !sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR)
-		       ? "udp"
-		       : NULL;
+	return protocol == IPPROTO_UDP && type == SOCK_DGRAM ? "udp" : NULL;
+}
+
+static const char *port_use(int fd)
+{
+	bool alone = sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM
+			     ? !sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR)
+			     : sockopt_get(fd, SOL_SOCKET, SO_ACCEPTCONN);
+
+	return alone && !sockopt_get(fd, SOL_SOCKET, SO_REUSEPORT) ? "bound" : "reused";
 }
 
 static void add_port(struct kernel_needs *k, int fd)
@@ -115,7 +120,7 @@ static void add_port(struct kernel_needs *k, int fd)
 
 	if (getsockname(fd, &at.any, &len) < 0 ||
 	    (at.any.sa_family != AF_INET && at.any.sa_family != AF_INET6) || !at.four.sin_port ||
-	    !(protocol = exclusive_protocol(fd)) || k->ports++ >= PORTS_MAX)
+	    !(protocol = port_protocol(fd)) || k->ports++ >= PORTS_MAX)
 		return;
 	if (at.any.sa_family == AF_INET)
 		inet_ntop(AF_INET, &at.four.sin_addr, address, sizeof(address));
@@ -125,8 +130,8 @@ static void add_port(struct kernel_needs *k, int fd)
 		inet_ntop(AF_INET6, &at.six.sin6_addr, address, sizeof(address));
 	snprintf(key, sizeof(key), "&%u/%s", ntohs(at.four.sin_port), protocol);
 	if (!json_object_get(k->list, key))
-		json_object_set_new(k->list, key, json_pack("{s[]}", "bound"));
-	json_array_append_new(json_object_get(json_object_get(k->list, key), "bound"),
+		json_object_set_new(k->list, key, json_pack("{s[] s[]}", "bound", "reused"));
+	json_array_append_new(json_object_get(json_object_get(k->list, key), port_use(fd)),
 			      json_pack("{ss sb}", "address", address, "only6",
 					sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) > 0));
 }
@@ -147,9 +152,12 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	if (f->fd > k->fds)
 		k->fds = f->fd;
 	snprintf(info, sizeof(info), "fdinfo/%d", f->fd);
+	k->inotifies += strcmp(f->link, "anon_inode:inotify") == 0;
+	k->fanotifies += strcmp(f->link, "anon_inode:[fanotify]") == 0;
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
 		k->watches += count_lines(f->pid, info, "inotify wd:");
-	else if (S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket))
+	else if (S_ISSOCK(f->st.st_mode) &&
+		 (!open_socket_is_plain(&f->socket) || f->socket.state == TCP_CLOSE))
 		add_socket(k, f);
 	else if (S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode))
 		add_virtual_file(k->list, f->link);
@@ -193,9 +201,11 @@ void needs_kernel(json_t *list, const pid_t *pids)
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
 	}
-	need_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
-	need_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
-	need_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
-	need_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
-	need_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
+	needs_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
+	needs_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
+	needs_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
+	needs_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
+	needs_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
+	needs_limit(list, "fs.inotify.max_user_instances", k.inotifies, 0);
+	needs_limit(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
 }

@@ -147,8 +147,12 @@ static bool has_session(const struct proctree *c, const struct proctree_process 
 static enum proctree_problem classify_process(const struct proctree *c, const struct proctree_process *p,
 					      const struct proctree_process *root)
 {
+	const struct proctree_process *leader = find(c, p->group);
+
 	if (p->headless)
 		return PROCTREE_HEADLESS;
+	if (leader && leader->group != leader->pid)
+		return PROCTREE_DESERTED;
 	if (p == root || p->pid == root->parent) /* the root's parent is not in the images */
 		return PROCTREE_RESTORABLE;
 	if (!p->parent)

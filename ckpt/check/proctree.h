@@ -62,8 +62,15 @@ int proctree_compare(struct proctree *was, struct proctree *is, char error[CKPT_
  *   PROCTREE_LOST      its parent is not in the snapshot
  *   PROCTREE_STRAY     no ancestor leads its session (CRIU handles this only for children of root)
  *   PROCTREE_HEADLESS  its main thread has exited
+ *   PROCTREE_DESERTED  the leader of its process group has joined another, and CRIU would wait for it forever
  */
-enum proctree_problem { PROCTREE_RESTORABLE, PROCTREE_LOST, PROCTREE_STRAY, PROCTREE_HEADLESS };
+enum proctree_problem {
+	PROCTREE_RESTORABLE,
+	PROCTREE_LOST,
+	PROCTREE_STRAY,
+	PROCTREE_HEADLESS,
+	PROCTREE_DESERTED
+};
 enum proctree_problem proctree_find_unrestorable(struct proctree *c, pid_t root,
 						 const struct proctree_process **who);
 

@@ -71,4 +71,10 @@ void criu_raise_priority(const struct criu *c);
  */
 int criu_end(struct criu *c, int err);
 
+/* During a dump, CRIU maps its code and a stack for each thread into a process. */
+static inline int64_t criu_parasite_kib(int64_t threads)
+{
+	return 256 + 32 * threads;
+}
+
 #endif

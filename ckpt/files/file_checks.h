@@ -14,7 +14,7 @@ void check_lease(struct check *c, const struct ckpt_fd *f);
 void check_add_locks(json_t *file, const struct ckpt_fd *f);
 
 /*
- * watches.c. check_watched() calls fn for each directory and regular file that the inotify fd watches. The path
+ * watches.c. check_watched() calls fn for each file that the inotify or fanotify fd watches. The path
  * of a directory ends with a slash. watches_deleted_file() considers only a tmpfs, where CRIU needs a path.
  */
 void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Checks for file systems that the program mounted itself. The application's mount namespace receives the
+ * Checks for file systems that the program mounted or unmounted itself. The application's mount namespace receives the
  * node's mounts, and CRIU runs inside it, so the images contain no mounts. The target has its own node
  * mounts, but the program's mounts and their contents would be lost.
  */
@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "ckpt/files/file_checks.h"
 #include "ckpt/datadir/data.h"
@@ -93,6 +94,47 @@ static void compare_mounts(struct check *c, pid_t pid)
 	json_decref(app);
 }
 
+static dev_t device_at(pid_t pid, const char *path)
+{
+	char inside[64];
+	struct stat st;
+
+	snprintf(inside, sizeof(inside), "/proc/%d/root%s", pid, path);
+	return stat(inside, &st) < 0 ? 0 : st.st_dev;
+}
+
+static bool has_own_proc(pid_t pid)
+{
+	char own[64], first[64];
+	struct stat a, b;
+
+	snprintf(own, sizeof(own), "/proc/%d/ns/pid", pid);
+	snprintf(first, sizeof(first), "/proc/%d/root/proc/1/ns/pid", pid);
+	return stat(own, &a) < 0 || (stat(first, &b) == 0 && a.st_ino == b.st_ino);
+}
+
+static void refuse_unmounted(struct check *c, const char *path)
+{
+	check_refuse(c, *c->pids, -1, path,
+		     "the program has unmounted or covered this file system, which a migration needs",
+		     "make the program leave it mounted, or restart the application on the target node");
+}
+
+/* The dump runs in the application's mount namespace, where it also writes the images. */
+static void check_needed_mounts(struct check *c)
+{
+	static const char *const of_node[] = {"/dev", "/run"};
+	const pid_t init = *c->pids;
+
+	if (!has_own_proc(init))
+		refuse_unmounted(c, "/proc");
+	for (size_t i = 0; i < sizeof(of_node) / sizeof(of_node[0]); i++)
+		if (device_at(init, of_node[i]) != device_at(getpid(), of_node[i]))
+			refuse_unmounted(c, of_node[i]);
+	if (!c->ipc_host && device_at(init, CKPT_SHM) == device_at(getpid(), CKPT_SHM))
+		refuse_unmounted(c, CKPT_SHM); /* the node's objects would be copied */
+}
+
 void check_own_mounts(struct check *c)
 {
 	if (image_root.file) /* the program lacks the capability to mount */
@@ -100,6 +142,7 @@ void check_own_mounts(struct check *c)
 	close_fd(&watch);
 	watch = open_mounts(*c->pids);
 	compare_mounts(c, *c->pids);
+	check_needed_mounts(c);
 }
 
 int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX])

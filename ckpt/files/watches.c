@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Finds the files and directories that programs watch with inotify. The kernel reports a file handle for each, but
+ * Finds the files and directories that programs watch with inotify or fanotify. The kernel reports a file handle for each, but
  * CRIU needs the path.
  */
 #include <errno.h>
@@ -40,18 +40,18 @@ static int open_mount(unsigned int device)
 
 static bool parse(const char *line, unsigned int *device, struct handle *h)
 {
+	const char *sdev = strstr(line, " sdev:"), *handle = strstr(line, " fhandle-bytes:");
 	unsigned int type;
 	int at = 0;
 
-	if (sscanf(line,
-		   "inotify wd:%*x ino:%*x sdev:%x mask:%*x ignored_mask:%*x fhandle-bytes:%x "
-		   "fhandle-type:%x f_handle:%n",
-		   device, &h->head.handle_bytes, &type, &at) != 3 ||
+	if (!sdev || !handle || sscanf(sdev, " sdev:%x", device) != 1 ||
+	    sscanf(handle, " fhandle-bytes:%x fhandle-type:%x f_handle:%n", &h->head.handle_bytes, &type,
+		   &at) != 2 ||
 	    !at || h->head.handle_bytes > sizeof(h->bytes))
 		return false;
 	h->head.handle_type = (int)type;
 	for (unsigned int i = 0; i < h->head.handle_bytes; i++)
-		if (sscanf(line + at + 2 * i, "%2hhx", &h->bytes[i]) != 1)
+		if (sscanf(handle + at + 2 * i, "%2hhx", &h->bytes[i]) != 1)
 			return false;
 	return true;
 }
@@ -66,7 +66,7 @@ static int open_watched(const char *line, int *mount)
 	return *mount < 0 ? -1 : open_by_handle_at(*mount, &h.head, O_PATH | O_CLOEXEC);
 }
 
-/* Resolves an fdinfo line to the path of a regular file, or that of a directory with a trailing slash. */
+/* Resolves an fdinfo line to the path of a file. That of a directory gets a trailing slash. */
 static bool resolve_watch(const char *line, char path[PATH_MAX])
 {
 	_close_ int mount = -1, file = open_watched(line, &mount);
@@ -81,7 +81,7 @@ static bool resolve_watch(const char *line, char path[PATH_MAX])
 		return false;
 	if (S_ISDIR(st.st_mode))
 		strcat(path, "/");
-	return S_ISDIR(st.st_mode) || (S_ISREG(st.st_mode) && n > 1);
+	return S_ISDIR(st.st_mode) || n > 1;
 }
 
 static struct procfs open_info(const struct ckpt_fd *f)

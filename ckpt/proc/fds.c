@@ -195,9 +195,9 @@ static void examine_fd(void *arg, int fd, bool shared)
 		return;
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f.pid, fd);
 	n = readlink(path, link, sizeof(link) - 1);
-	if (n < 0 || stat(path, &f.st) < 0)
+	if ((n < 0 && errno != ENAMETOOLONG) || stat(path, &f.st) < 0)
 		return;
-	link[n] = '\0';
+	link[n < 0 ? 0 : n] = '\0';
 	add_to_snapshot(s, &f);
 }
 

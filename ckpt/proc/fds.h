@@ -13,7 +13,7 @@
 struct ckpt_fd {
 	pid_t pid;
 	int fd;
-	const char *link; /* target of the /proc link; "" in a struct ckpt_open */
+	const char *link; /* target of the /proc link; "" in a struct ckpt_open, or if it is too long */
 	const int *pidfd; /* the process's pidfd during an iteration, or NULL */
 	struct stat st;	  /* stat of the open file */
 	/* set in a struct ckpt_open and for plain sockets in a snapshot; otherwise family is 0 */

@@ -12,6 +12,9 @@
  */
 bool check_closed_with_unread(int fd);
 
+/* Returns true if the IP socket is connected, or was until its connection ended. */
+bool check_has_had_peer(int fd);
+
 /* blockers.c. Records the refusals and notes for state that the BPF iterator reports. */
 void check_socket_state(struct check *c);
 

@@ -110,6 +110,15 @@ bool check_closed_with_unread(int fd)
 	       bytes > 0 && poll(&reset, 1, 0) >= 0 && !(reset.revents & POLLERR);
 }
 
+/* Unlike getpeername(), SO_PEERNAME also reports a former peer. It rejects a buffer that is too large. */
+bool check_has_had_peer(int fd)
+{
+	struct sockaddr_in peer;
+	socklen_t len = sizeof(peer);
+
+	return getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &peer, &len) == 0;
+}
+
 struct connections {
 	int n;
 	bool urgent, unread;

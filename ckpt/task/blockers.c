@@ -3,13 +3,17 @@
  * Task state that cannot be restored. It blocks migration if the program would lose a protection or could
  * corrupt data without it, and is reported otherwise.
  */
+#include <linux/capability.h>
 #include <linux/keyctl.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/criu/criu.h"
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
+#include "userland/lib/kernel/procfs.h"
 
 #define KEYS_MAX 16 /* a session keyring with more keys is in use anyway */
 
@@ -89,6 +93,31 @@ static bool holds_own_keys(__s32 keyring)
 	return false;
 }
 
+/* ---- locked memory ---- */
+
+static bool may_lock_any_amount(pid_t pid)
+{
+	struct __user_cap_data_struct has[_LINUX_CAPABILITY_U32S_3] = {0};
+
+	syscall(SYS_capget, &(struct __user_cap_header_struct){_LINUX_CAPABILITY_VERSION_3, pid}, has);
+	return has[0].effective & 1U << CAP_IPC_LOCK;
+}
+
+/* After mlockall(MCL_FUTURE), the code and the stacks that CRIU maps into the process are locked too. */
+static void check_lock_limit(struct check *c, pid_t pid)
+{
+	int64_t needed_kib =
+		procfs_status(pid, "VmLck", 0, 0) + criu_parasite_kib(procfs_status(pid, "Threads", 0, 0));
+	struct rlimit limit;
+
+	if (prlimit(pid, RLIMIT_MEMLOCK, NULL, &limit) == 0 && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
+	    !may_lock_any_amount(pid))
+		check_refuse(c, pid, -1, "",
+			     "this process has reached its limit of locked memory, and CRIU needs to map its "
+			     "code into it",
+			     "raise the limit with `prlimit --pid PID --memlock=BYTES`");
+}
+
 /* ---- all tasks ---- */
 
 void tasks_check(struct check *c, const struct tasks *all)
@@ -109,6 +138,8 @@ void tasks_check(struct check *c, const struct tasks *all)
 			if ((has & ~seen) >> k & 1)
 				traits[k].record(c, t->outer_pid, -1, "", traits[k].reason, traits[k].remedy);
 		seen |= has;
+		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
+			check_lock_limit(c, t->outer_pid);
 	}
 	tasks_check_locks(c, all);
 }

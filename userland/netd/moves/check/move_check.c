@@ -5,7 +5,6 @@
  */
 #include "move_check.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <pwd.h>
@@ -22,6 +21,8 @@
 #include "move_kernel.h"
 #include "move_locks.h"
 #include "move_ports.h"
+#include "move_probes.h"
+#include "userland/lib/kernel/net/node_address.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_service.h"
 #include "userland/lib/util/cleanup.h"
@@ -102,16 +103,16 @@ static void check_interface(json_t *refusals, const char *name, json_t *on)
 /* A socket bound to another node's address cannot be recreated on this node. */
 static void check_address(json_t *refusals, const char *text)
 {
-	struct sockaddr_in in = {.sin_family = AF_INET};
-	struct sockaddr_in6 six = {.sin6_family = AF_INET6};
-	bool four = inet_pton(AF_INET, text, &in.sin_addr) == 1;
-	_close_ int fd = -1;
+	struct in6_addr address;
 
-	if (!four && inet_pton(AF_INET6, text, &six.sin6_addr) != 1)
+	if (!node_address_parse(text, &address) || !node_lacks_address(&address))
 		return;
-	fd = socket(four ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd >= 0 && bind(fd, four ? (void *)&in : (void *)&six, four ? sizeof(in) : sizeof(six)) < 0 &&
-	    errno == EADDRNOTAVAIL)
+	if (IN6_IS_ADDR_LOOPBACK(&address))
+		move_refuse(refusals, "::1",
+			    "run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
+			    "the application has a connection on this address, which the target node does "
+			    "not have");
+	else
 		move_refuse(
 			refusals, text,
 			"use the VIP, which migrates with the application, for its listeners, its clients "
@@ -193,6 +194,8 @@ static void check_work(uv_work_t *work)
 			move_check_sysctl(job->refusals, path + 1, file);
 		else if (*path == '?')
 			move_check_exists(job->refusals, path + 1, file);
+		else if (*path == '*')
+			move_check_probe(job->refusals, path + 1, file, *job->source);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
 		else if (!strchr("#@^&", *path)) /* see move_data.h, move_program.h and move_ports.h */

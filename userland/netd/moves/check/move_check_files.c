@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "move_check.h"
 #include "move_contents.h"
@@ -195,6 +196,23 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 		move_refuse(refusals, path, remedy, reason);
 }
 
+static void check_mount_flags(json_t *refusals, const char *path, json_t *file)
+{
+	bool grows = field_true(file, "grows"), code = field_true(file, "code");
+	struct statvfs fs;
+
+	if ((!grows && !code) || statvfs(path, &fs) < 0)
+		return;
+	if (grows && fs.f_flag & ST_RDONLY)
+		move_refuse(refusals, path, "mount the file system read-write on the target node",
+			    "the application writes to this file, whose file system is read-only on the "
+			    "target node");
+	else if (code && fs.f_flag & ST_NOEXEC)
+		move_refuse(refusals, path, "mount the file system without noexec on the target node",
+			    "the application executes this file, whose file system has the option noexec on "
+			    "the target node");
+}
+
 static void check_existing_file(json_t *refusals, const char *app, const char *path, json_t *file,
 				const struct stat *st)
 {
@@ -221,6 +239,7 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 			    "a file that the application writes differs on the target node");
 	} else {
 		check_owner(refusals, path, file, st);
+		check_mount_flags(refusals, path, file);
 		check_locks(refusals, path, file);
 	}
 }

@@ -41,6 +41,17 @@ static void check_aio_ring_size(json_t *refusals, long long requests)
 	move_refuse(refusals, "", remedy, reason);
 }
 
+static void check_upper_bound(json_t *refusals, const char *name, long long value, long long most)
+{
+	char reason[128], remedy[192];
+
+	snprintf(reason, sizeof(reason),
+		 "this setting is %lld on the target node, but the restore needs %lld", value, most);
+	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name, most);
+	if (value > most)
+		move_refuse(refusals, name, remedy, reason);
+}
+
 void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 {
 	const char *usage = field_string(need, "besides");
@@ -49,6 +60,8 @@ void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 	char reason[128], remedy[192];
 
 	check_aio_ring_size(refusals, field_int(need, "smallest_ring"));
+	if (json_object_get(need, "most"))
+		check_upper_bound(refusals, name, limit, field_int(need, "most"));
 	if (limit < 0 || limit >= least)
 		return;
 	snprintf(reason, sizeof(reason),
@@ -77,7 +90,7 @@ void move_check_exists(json_t *refusals, const char *path, json_t *need)
 	ino_t inode = (ino_t)field_int(need, "inode");
 	struct stat st;
 
-	if (stat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
+	if (lstat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
 		move_refuse(refusals, path, field_string(need, "remedy") ?: "create it",
 			    field_string(need, "reason") ?: "this path is missing");
 	else

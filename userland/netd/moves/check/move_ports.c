@@ -46,13 +46,15 @@ static bool covers(const struct ipaddr *bound, bool only6, const struct ipaddr *
 								    (bound->family == DIP_INET6 && !only6)));
 }
 
-/* CRIU binds with SO_REUSEPORT, which succeeds beside a listener of root that has the option too. */
-static bool can_share(const struct ipaddr *address, uint16_t port, bool only6)
+/* CRIU binds with SO_REUSEADDR and SO_REUSEPORT, which can succeed beside a socket that has them too. */
+static bool can_share(const struct ipaddr *address, const struct sockdiag_sock *other, bool only6)
 {
-	_close_ int fd = socket(ipaddr_af(address), SOCK_STREAM | SOCK_CLOEXEC, 0);
-	struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-	struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(port)};
+	const int type = other->proto == IPPROTO_TCP ? SOCK_STREAM : SOCK_DGRAM;
+	_close_ int fd = socket(ipaddr_af(address), type | SOCK_CLOEXEC, 0);
+	struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons(other->port)};
+	struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(other->port)};
 
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
 	setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int));
 	setsockopt(fd, SOL_IP, IP_FREEBIND, &(int){1}, sizeof(int));
 	if (address->family != DIP_INET6) {
@@ -64,34 +66,42 @@ static bool can_share(const struct ipaddr *address, uint16_t port, bool only6)
 	return bind(fd, (struct sockaddr *)&six, sizeof(six)) == 0;
 }
 
+static bool conflicts(json_t *needs, bool may_share, const struct sockdiag_sock *s)
+{
+	struct ipaddr wanted;
+	json_t *need;
+	size_t i;
+
+	json_array_foreach(needs, i, need)
+	{
+		const bool only6 = field_true(need, "only6");
+
+		if (ipaddr_parse(field_text(need, "address"), &wanted) &&
+		    (covers(&wanted, only6, &s->addr) || covers(&s->addr, s->only6, &wanted)) &&
+		    !(may_share && can_share(&wanted, s, only6)))
+			return true;
+	}
+	return false;
+}
+
 static void check_socket(void *arg, const struct sockdiag_sock *s)
 {
 	const char *protocol = s->proto == IPPROTO_TCP ? "tcp" : "udp";
 	char key[32], remedy[128];
 	struct search *search = arg;
-	struct ipaddr wanted;
-	json_t *need;
-	size_t i;
+	json_t *port;
 
 	if (s->cgroup == search->netd || s->cgroup == search->app)
 		return;
 	snprintf(key, sizeof(key), "&%u/%s", s->port, protocol);
-	json_array_foreach(json_object_get(json_object_get(search->files, key), "bound"), i, need)
-	{
-		if (!ipaddr_parse(field_text(need, "address"), &wanted) ||
-		    !(covers(&wanted, field_true(need, "only6"), &s->addr) ||
-		      covers(&s->addr, s->only6, &wanted)))
-			continue;
-		if (s->proto == IPPROTO_TCP && can_share(&wanted, s->port, field_true(need, "only6")))
-			continue;
-		snprintf(remedy, sizeof(remedy),
-			 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol,
-			 s->port);
-		move_refuse(search->refusals, key + 1, remedy,
-			    "another program has this port on the target node");
-		json_object_del(search->files, key);
+	port = json_object_get(search->files, key);
+	if (!conflicts(json_object_get(port, "bound"), s->proto == IPPROTO_TCP, s) &&
+	    !conflicts(json_object_get(port, "reused"), true, s))
 		return;
-	}
+	snprintf(remedy, sizeof(remedy),
+		 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol, s->port);
+	move_refuse(search->refusals, key + 1, remedy, "another program has this port on the target node");
+	json_object_del(search->files, key);
 }
 
 void move_check_ports(json_t *refusals, json_t *files, const char *app)

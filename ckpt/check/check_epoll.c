@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * An epoll entry outlives its fd while another process has the file open. CRIU looks for the files of an epoll
+ * instance only in the first process that has the instance, and gives up if one is missing.
+ */
+#include <linux/kcmp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/check/check.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+struct entry {
+	struct kcmp_epoll_slot slot;
+	ino_t inode;
+};
+
+/* Sockets are identified by their inodes. Other files may share one, as the two ends of a pipe do. */
+struct open_files {
+	ino_t *socket;
+	int *other;
+	size_t sockets, others, socket_size, other_size;
+};
+
+static void add_open_file(void *arg, const struct open_socket *s)
+{
+	struct open_files *open = arg;
+
+	if (s->inode) {
+		open->socket =
+			grow(open->socket, &open->socket_size, open->sockets * sizeof(ino_t), sizeof(ino_t));
+		open->socket[open->sockets++] = s->inode;
+	} else {
+		open->other = grow(open->other, &open->other_size, open->others * sizeof(int), sizeof(int));
+		open->other[open->others++] = s->fd;
+	}
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const ino_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+static int by_number(const void *a, const void *b)
+{
+	return *(const int *)a - *(const int *)b;
+}
+
+/* Returns the number of entries. The caller frees the list. */
+static size_t read_entries(const struct ckpt_fd *f, struct entry **list)
+{
+	_procfs_ struct procfs info = {0};
+	struct entry e = {.slot.efd = (uint32_t)f->fd};
+	size_t n = 0, size = 0;
+	char name[32];
+
+	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
+	info = procfs_open(f->pid, name);
+	while (procfs_next_line(&info)) {
+		if (sscanf(info.line, "tfd: %u events: %*x data: %*x pos:%*d ino:%lx", &e.slot.tfd,
+			   &e.inode) != 2)
+			continue;
+		*list = grow(*list, &size, n * sizeof(e), sizeof(e));
+		(*list)[n++] = e;
+	}
+	return n;
+}
+
+/* An entry that has been removed since does not differ. */
+static bool differs(pid_t pid, int fd, const struct entry *e)
+{
+	return syscall(SYS_kcmp, pid, pid, KCMP_EPOLL_TFD, fd, &e->slot) > 0;
+}
+
+static bool is_open(pid_t pid, const struct open_files *open, const struct entry *e)
+{
+	const int number = (int)e->slot.tfd;
+
+	if (open->sockets && bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), by_inode))
+		return true;
+	if (bsearch(&number, open->other, open->others, sizeof(int), by_number) && !differs(pid, number, e))
+		return true;
+	for (size_t i = 0; i < open->others; i++)
+		if (!differs(pid, open->other[i], e))
+			return true;
+	return false;
+}
+
+/* Keeps the entries whose files the process lacks, and returns their number. */
+static size_t keep_missing(pid_t pid, struct entry *list, size_t n)
+{
+	struct open_files open = {0};
+	size_t missing = 0;
+
+	if (open_sockets_and_files(pid, add_open_file, &open) < 0 || !open.others)
+		n = 0;
+	if (open.sockets)
+		qsort(open.socket, open.sockets, sizeof(ino_t), by_inode);
+	for (size_t i = 0; i < n; i++)
+		if (!is_open(pid, &open, &list[i]))
+			list[missing++] = list[i];
+	free(open.socket);
+	free(open.other);
+	return missing;
+}
+
+static bool is_inherited(const struct ckpt_fd *f)
+{
+	return syscall(SYS_kcmp, f->pid, procfs_stat(f->pid).parent, KCMP_FILE, f->fd, f->fd) == 0;
+}
+
+static void refuse_entry(struct check *c, const struct ckpt_fd *f, const struct entry *e)
+{
+	char name[64];
+
+	snprintf(name, sizeof(name), "former fd %u, inode %lu", e->slot.tfd, e->inode);
+	check_refuse(c, f->pid, f->fd, name,
+		     "an epoll instance still has a file that its process has closed, because another "
+		     "process has it open",
+		     "try again after that process has closed it, or make the program use EPOLL_CTL_DEL");
+}
+
+/* The program keeps adding and closing files, so an entry counts only if it exists before and after the search. */
+void check_epoll(struct check *c, const struct ckpt_fd *f)
+{
+	_free_ struct entry *before = NULL, *after = NULL;
+	size_t n = is_inherited(f) ? 0 : read_entries(f, &before);
+	size_t missing = n ? keep_missing(f->pid, before, n) : 0;
+
+	for (n = missing ? read_entries(f, &after) : 0; n--;)
+		for (size_t i = 0; i < missing; i++)
+			if (before[i].slot.tfd == after[n].slot.tfd && before[i].inode == after[n].inode) {
+				refuse_entry(c, f, &after[n]);
+				return;
+			}
+}

@@ -65,6 +65,117 @@ open("/run/listening", "w")
 socket.send_fds(server.accept()[0], [b"x"], [os.open("/etc/passwd", os.O_RDONLY)])' &
 	wait_for "the sender listens" 10 on n1 test -e /run/listening
 }
+before_memfd-noexec() { on n2 sysctl -qw vm.memfd_noexec=1; }
+remedy_memfd-noexec() { on n2 sysctl -qw vm.memfd_noexec=0; }
+before_watched-dangling() { on n1 ln -s nowhere /run/dangling; }
+remedy_watched-dangling() { on n2 ln -s nowhere /run/dangling; }
+before_watched-fifo() { on n1 mkfifo /run/watched-fifo; }
+remedy_watched-fifo() { on n2 mkfifo /run/watched-fifo; }
+before_marked-missing() { on n1 touch /run/marked; }
+remedy_marked-missing() { on n2 touch /run/marked; }
+before_many-instances() { lower_sysctl fs/inotify/max_user_instances 10; }
+remedy_many-instances() { on n2 umount /proc/sys/fs/inotify/max_user_instances; }
+before_mapped-link() { on n1 sh -c 'mkdir /run/mapped; cd /run/mapped; echo content >first; ln first second'; }
+remedy_mapped-link() { on n1 rm /run/mapped/second; }
+before_other-mode()
+{
+	on n1 sh -c 'mkdir -m 755 /run/modes; install -m 644 /etc/passwd /run/modes/file'
+	on n2 sh -c 'mkdir -m 750 /run/modes; install -m 664 /etc/passwd /run/modes/file'
+}
+before_missing-root() { on n1 mkdir /run/jail; }
+remedy_missing-root() { on n2 mkdir /run/jail; }
+before_missing-device() { on n1 mknod /run/null c 1 3; }
+remedy_missing-device() { on n2 mknod /run/null c 1 3; }
+before_missing-binary-name() { on n1 touch $'/srv/\xfe'; }
+remedy_missing-binary-name() { on n2 touch $'/srv/\xfe'; }
+mount_on_n2() { on n2 sh -c "mkdir -p /share/mount && echo x >/share/mount/code && mount -o bind,$1 /share/mount /share/mount"; }
+before_read-only-target() { mount_on_n2 ro; }
+remedy_read-only-target() { on n2 umount /share/mount; }
+before_noexec-target() { mount_on_n2 noexec; }
+remedy_noexec-target() { on n2 umount /share/mount; }
+
+before_closed-taken-port() { before_taken-port; }
+before_taken-bound-port() { before_taken-port; }
+remedy_taken-bound-port() { remedy_taken-port; }
+before_taken-shared-port() { before_taken-port; }
+remedy_taken-shared-port() { remedy_taken-port; }
+before_taken-shared-udp-port() { before_taken-udp-port; }
+remedy_taken-shared-udp-port() { remedy_taken-port; }
+# call_from_client ADDRESS PORT COUNT [reset]: keep connections open, or reset the first one when all are established.
+call_from_client()
+{
+	on client python3 -c 'import socket, struct, sys, time
+def connect():
+    while True:
+        try:
+            return socket.create_connection((sys.argv[1], sys.argv[2]), 1)
+        except OSError:
+            time.sleep(0.05)
+all = [connect() for _ in range(int(sys.argv[3]))]
+if sys.argv[4:]:
+    all[0].setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    all[0].close()
+time.sleep(1000)' "$@" &
+}
+client_listens() { on client ss -Htl sport = :7303 | has 7303; }
+serve_on_client()
+{
+	client_listens || on client socat -u TCP6-LISTEN:7303,fork /dev/null &
+	wait_for "the client's server listens" 10 client_listens
+}
+before_closed-clients()
+{
+	serve_on_client
+	call_from_client $VIP 7301 40 reset
+}
+before_deleted-vip()
+{
+	on n1 netctl vip add 10.77.0.101/24
+	on n1 netctl vip add fd77::101/64
+	serve_on_client
+	call_from_client 10.77.0.101 7302 1
+	call_from_client fd77::101 7302 1
+}
+after_deleted-vip()
+{
+	on n1 netctl vip del 10.77.0.101
+	on n1 netctl vip del fd77::101
+}
+route_only_on_n1()
+{
+	serve_on_client
+	on client ip address replace 10.78.0.250/32 dev eth0
+	on n1 ip route replace 10.78.0.250 dev eth0
+	on n2 ip route replace unreachable 10.78.0.250
+}
+before_udp-no-route() { route_only_on_n1; }
+remedy_udp-no-route() { on n2 ip route replace 10.78.0.250 dev eth0; }
+before_tcp-no-route() { route_only_on_n1; }
+remedy_tcp-no-route() { remedy_udp-no-route; }
+before_link-local()
+{
+	serve_on_client
+	on client ip address replace fe80::250/64 dev eth0 nodad
+	on n1 ip address replace fe80::1/64 dev eth0 nodad
+}
+before_fast-open() { serve_on_client; }
+before_no-loopback() { on n2 ip address del ::1/128 dev lo; }
+remedy_no-loopback() { on n2 ip address add ::1/128 dev lo; }
+before_ping-socket()
+{
+	on n1 sysctl -qw net.ipv4.ping_group_range='0 0'
+	on n2 sysctl -qw net.ipv4.ping_group_range='1 0'
+}
+remedy_ping-socket() { on n2 sysctl -qw net.ipv4.ping_group_range='0 0'; }
+before_packet-interface() { only_on_n1; }
+before_deleted-interface() { only_on_n1; }
+after_deleted-interface() { on n1 ip link del lab0; }
+before_many-datagrams()
+{
+	on n1 sysctl -qw net.unix.max_dgram_qlen=512
+	on n2 sysctl -qw net.unix.max_dgram_qlen=10
+}
+remedy_many-datagrams() { on n2 sysctl -qw net.unix.max_dgram_qlen=512; }
 
 # ---- Running a case
 
@@ -101,7 +212,7 @@ refused_with()
 try()
 {
 	hook before
-	on n1 ssi-run --detach --name "$name" python3 /share/obstacles.py "$name" >/dev/null
+	on n1 ssi-run --detach --name "$name" python3 /share/obstacles.py "$name" >/dev/null || printed ready
 	wait_for "$name is ready" 10 printed ready
 	hook after
 	if [ -n "$reason" ]; then
@@ -132,6 +243,15 @@ done 3<"$TEST_TOP/tests/net/support/obstacles.table"
 ! grep -h 'cannot dump the application' "$NETDIR"/log/n*/netd.log || fail "a dump failed after a successful check"
 
 full || exit 0
+step "closed connections keep their addresses in a checkpoint"
+name=closed-loopback
+on n1 ssi-run --detach --name $name python3 /share/obstacles.py $name >/dev/null
+wait_for "$name is ready" 10 printed ready
+on n1 netctl checkpoint $name /share/closed
+wait_get n1 apps "map(select(.name == \"$name\")) | length" 0
+on n2 netctl restart /share/closed
+tell USR1 "verified 1"
+
 step "the socket through which ssi-streams reaches a migrated server is not noted as another server"
 on n1 ssi-run --detach --name server socat UNIX-LISTEN:/tmp/server.sock,fork EXEC:cat
 wait_for "the server listens" 10 on n1 test -S /tmp/server.sock

@@ -59,8 +59,8 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/net/interface.h
  *   ^PATH          the executable of a process: {}
  *   ~NAME          a user who must have the same UID: {"uid"}
- *   !SYSCTL        a limit of the kernel: {"least"} or {"most"}; "besides" names the sysctl that counts its present use,
- *                  and "smallest_ring" is the number of requests of the smallest Linux AIO context
+ *   !SYSCTL        a limit of the kernel: {"least"} or {"most"}; "besides" names the sysctl that counts its
+ *                  present use, and "smallest_ring" is the number of requests of the smallest Linux AIO context
  *   &PORT/PROTOCOL the sockets on a port: {"bound", "reused"}; the latter may share it with another program
  *   *TEXT          something that the target tries out: {"kind"}; see netd/moves/check/move_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same

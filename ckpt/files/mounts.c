@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Checks for file systems that the program mounted or unmounted itself. The application's mount namespace receives the
- * node's mounts, and CRIU runs inside it, so the images contain no mounts. The target has its own node
- * mounts, but the program's mounts and their contents would be lost.
+ * Checks for file systems that the program mounted or unmounted itself. The application's mount namespace
+ * receives the node's mounts, and CRIU runs inside it, so the images contain no mounts. The target has its
+ * own node mounts, but the program's mounts and their contents would be lost.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Finds the files and directories that programs watch with inotify or fanotify. The kernel reports a file handle for each, but
- * CRIU needs the path.
+ * Finds the files and directories that programs watch with inotify or fanotify. The kernel reports a file
+ * handle for each, but CRIU needs the path.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,6 @@
 #ifndef SSI_PRELOAD_LINKS_H
 #define SSI_PRELOAD_LINKS_H
 
-#include <stdbool.h>
-
 /* Returns the flags for an openat() call, with which CRIU may be opening the file of an inotify watch. */
 int links_open_flags(int dir, const char *path, int flags);
 

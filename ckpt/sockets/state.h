@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Socket state that is neither an option nor in CRIU's images: pending errors, the addresses of closed
- * connections, the accept queues of UNIX sockets, the senders of UNIX messages, and socket files that are not at their bound name. Most
- * applications have none of it, and then it costs no system call per connection.
+ * connections, the accept queues of UNIX sockets, the senders of UNIX messages, and socket files that are not
+ * at their bound name. Most applications have none of it, and then it costs no system call per connection.
  *
  * `dir` is the image directory. PID lists hold host PIDs and are 0-terminated. Functions that return int
  * return 0 or -errno.

@@ -243,6 +243,14 @@ done 3<"$TEST_TOP/tests/net/support/obstacles.table"
 ! grep -h 'cannot dump the application' "$NETDIR"/log/n*/netd.log || fail "a dump failed after a successful check"
 
 full || exit 0
+step "a program that has unmounted a file system of the node is refused"
+for name in dev run; do
+	on n1 ssi-run --detach --name $name sh -c "umount -l /$name && echo ready && exec sleep 1000" >/dev/null
+	wait_for "/$name is unmounted" 10 printed ready
+	assert_fails 1 on n1 netctl migrate $name n2 --dry-run >"$TMP/out"
+	assert_match "$(cat "$TMP/out")" "/$name: the program has unmounted" "the refusal"
+done
+
 step "closed connections keep their addresses in a checkpoint"
 name=closed-loopback
 on n1 ssi-run --detach --name $name python3 /share/obstacles.py $name >/dev/null

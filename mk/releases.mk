@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
-RELEASES := $(if $(call selected,from-release released-node released-package released-containers released-data \
+RELEASES := $(if $(call selected,from-release released-memory released-node released-package released-containers released-data \
 	released-restart routing-rules skipped-release),released) \
 	$(if $(call selected,from-older-release released-containers released-data released-restart routing-rules \
 	skipped-release),release-0.2) \

@@ -11,6 +11,7 @@
 #include "aio_requests.h"
 
 #define CPUS_MAX	 8192
+#define PF_EXITING	 4
 #define PERCPU_REF_FLAGS 3UL
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
@@ -35,6 +36,8 @@ struct mm_struct {
 struct task_struct {
 	struct task_struct *group_leader;
 	struct mm_struct *mm;
+	void *files;
+	unsigned int flags, in_execve : 1;
 };
 struct bpf_array {
 	char value[0];
@@ -114,6 +117,13 @@ static long add_context(__u32 index, struct context_walk *walk)
 	return 0;
 }
 
+/* An exit or an exec gives up the address space, and with it the contexts, before it waits for their requests. */
+static __always_inline int may_await_old_contexts(struct task_struct *task)
+{
+	return BPF_CORE_READ_BITFIELD_PROBED(task, in_execve) ||
+	       (BPF_CORE_READ(task, flags) & PF_EXITING && BPF_CORE_READ(task, files));
+}
+
 SEC("iter/task")
 int count_requests(struct bpf_iter__task *ctx)
 {
@@ -121,10 +131,15 @@ int count_requests(struct bpf_iter__task *ctx)
 	struct context_walk walk = {};
 	struct kioctx_table *table;
 
-	if (!task || !bpf_core_field_exists(struct mm_struct, ioctx_table) ||
-	    BPF_CORE_READ(task, group_leader) != task)
+	if (!task || !bpf_core_field_exists(struct mm_struct, ioctx_table))
 		return 0;
-	walk.table = table = BPF_CORE_READ(task, mm, ioctx_table);
+	if (may_await_old_contexts(task)) {
+		walk.found.in_flight = 1;
+		bpf_seq_write(ctx->meta->seq, &walk.found, sizeof(walk.found));
+		return 0;
+	}
+	walk.table = table = BPF_CORE_READ(task, group_leader) == task ? BPF_CORE_READ(task, mm, ioctx_table)
+								       : NULL;
 	if (!table)
 		return 0;
 	walk.anchor = word_at(address_of(&anchor) + bpf_core_field_offset(struct bpf_array, value));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The record that aio_requests.bpf.c writes for each process that has called io_setup(). */
+/* The record that aio_requests.bpf.c writes for each process that has called io_setup(), and for exiting threads. */
 #ifndef SSI_BPF_AIO_REQUESTS_H
 #define SSI_BPF_AIO_REQUESTS_H
 

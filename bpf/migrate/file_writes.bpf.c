@@ -335,7 +335,8 @@ static __always_inline __u32 pid_for_reader(const struct file_writes_state *s, s
 	return 0;
 }
 
-static __always_inline void note_process(const struct file_writes_state *s)
+/* Returns its PID. */
+static __always_inline __u32 note_process(const struct file_writes_state *s)
 {
 	struct task_struct *task = (void *)bpf_get_current_task();
 	const __u32 pid = pid_for_reader(s, BPF_CORE_READ(task, group_leader, thread_pid));
@@ -343,6 +344,7 @@ static __always_inline void note_process(const struct file_writes_state *s)
 
 	if (pid && !bpf_map_lookup_elem(&traced, &pid))
 		bpf_map_update_elem(&traced, &pid, &yes, BPF_ANY);
+	return pid;
 }
 
 /* An exited process stays in `traced`, because its events may be unread. The next owner of its PID must not. */
@@ -363,6 +365,7 @@ struct submission {
 	__u64 requests; /* the address of the program's array of pointers */
 	__u64 iovecs, bytes;
 	__u64 incomplete;
+	__u32 process; /* 0 for another program */
 };
 
 static long add_iovec(__u32 index, struct submission *all)
@@ -377,7 +380,7 @@ static long add_iovec(__u32 index, struct submission *all)
 
 static long report_request(__u32 index, struct submission *all)
 {
-	struct file_write w = {.submitter = bpf_get_current_pid_tgid()};
+	struct file_write w = {.submitter = bpf_get_current_pid_tgid(), .process = all->process};
 	struct iocb request;
 	struct target t;
 	void *address;
@@ -390,6 +393,10 @@ static long report_request(__u32 index, struct submission *all)
 	t = target_at(request.aio_fildes);
 	if (!t.inode)
 		return 0;
+	if (!all->process) {
+		all->incomplete |= put(&(struct file_write){t.inode, .kind = FILE_WRITE_UNTRACKED}) != 0;
+		return 0;
+	}
 	all->iovecs = request.aio_buf;
 	all->bytes = request.aio_lio_opcode == IOCB_CMD_PWRITE ? request.aio_nbytes : 0;
 	if (request.aio_lio_opcode == IOCB_CMD_PWRITEV && request.aio_nbytes <= IOVECS_MAX)
@@ -409,9 +416,9 @@ static long report_request(__u32 index, struct submission *all)
 }
 
 /* Returns 1 if a write may be missing from the reports. */
-static __always_inline __u64 report_submission(const struct call *c)
+static __always_inline __u64 report_submission(const struct call *c, __u32 process)
 {
-	struct submission all = {.requests = c->arg[2]};
+	struct submission all = {.requests = c->arg[2], .process = process};
 
 	return (c->arg[1] >> 32 || bpf_loop(c->arg[1], report_request, &all, 0) < 0) | all.incomplete;
 }
@@ -440,28 +447,48 @@ static __always_inline int is_private(__u64 address, __u64 length)
 	return address + length <= end;
 }
 
+/* The end of these calls needs to know that their start was seen. */
+static __always_inline int is_paired(enum file_call kind)
+{
+	return kind == FILE_CALL_SUBMIT || kind == FILE_CALL_DESTROY || kind == FILE_CALL_TRUNCATE;
+}
+
+static __always_inline void note_start(struct file_writes_state *s, const struct call *c,
+				       const struct start *start)
+{
+	const __u32 thread = bpf_get_current_pid_tgid();
+
+	if ((!start->target.inode && !is_paired(c->kind)) ||
+	    bpf_map_update_elem(&started, &thread, start, BPF_ANY))
+		return;
+	if (c->kind == FILE_CALL_DESTROY)
+		__sync_fetch_and_add(&s->destructions, 1);
+	if (c->kind == FILE_CALL_TRUNCATE) {
+		__sync_fetch_and_add(&s->truncations_begun, 1);
+		note_length(s, c->arg[1]);
+	}
+}
+
 SEC("raw_tp/sys_enter")
 int call_starts(struct bpf_raw_tracepoint_args *ctx)
 {
-	const __u32 thread = bpf_get_current_pid_tgid();
 	struct call c = {};
-	struct file_writes_state *s = is_application() ? read_call((void *)ctx->args[0], &c) : NULL;
+	struct file_writes_state *s = read_call((void *)ctx->args[0], &c);
 	struct start start = {};
+	__u32 process;
 
 	if (!s)
 		return 0;
+	process = is_application() ? note_process(s) : 0;
+	start.truncations_ended = s->truncations_ended;
+	if (c.kind == FILE_CALL_SUBMIT)
+		start.incomplete = report_submission(&c, process);
+	if (!process)
+		return 0;
 	if (c.kind == FILE_CALL_OPAQUE)
 		doubt(s, FILE_DOUBT_BLIND);
-	note_process(s);
-	start.truncations_ended = s->truncations_ended;
 	start.target = target_of(&c);
-	if (c.kind == FILE_CALL_SUBMIT)
-		start.incomplete = report_submission(&c);
-	if ((start.target.inode || c.kind == FILE_CALL_SUBMIT || c.kind == FILE_CALL_TRUNCATE) &&
-	    bpf_map_update_elem(&started, &thread, &start, BPF_ANY) == 0 && c.kind == FILE_CALL_TRUNCATE) {
-		__sync_fetch_and_add(&s->truncations_begun, 1);
-		note_length(s, c.arg[1]);
-	}
+	note_start(s, &c, &start);
 	if (c.kind == FILE_CALL_MPROTECT && c.arg[2] & PROT_WRITE && !is_private(c.arg[0], c.arg[1]))
 		doubt(s, FILE_DOUBT_UNPROTECTED);
 	return 0;
@@ -622,6 +649,12 @@ int call_ends(struct bpf_raw_tracepoint_args *ctx)
 	switch (c.kind) {
 	case FILE_CALL_TRUNCATE:
 		truncate_ends(s, &c, saved ? &start : NULL);
+		break;
+	case FILE_CALL_DESTROY:
+		if (saved)
+			__sync_fetch_and_add(&s->destructions, -1);
+		else
+			doubt(s, FILE_DOUBT_SUBMITTED);
 		break;
 	case FILE_CALL_SUBMIT:
 		submit_ends(s, saved ? &start : NULL);

@@ -25,6 +25,7 @@ enum file_call {
 	FILE_CALL_OPENAT,
 	FILE_CALL_OPEN_OTHER, /* the flags are not in a register */
 	FILE_CALL_SUBMIT,     /* io_submit() */
+	FILE_CALL_DESTROY,    /* io_destroy() */
 	FILE_CALL_OPAQUE,     /* can start writes that the tracer does not see */
 };
 
@@ -41,6 +42,7 @@ enum file_doubt {
 struct file_writes_state {
 	__u64 doubts[FILE_DOUBTS];		    /* counters */
 	__u64 truncations_begun, truncations_ended; /* calls of truncate() */
+	__u64 destructions;			    /* calls of io_destroy() in progress */
 	__u32 page_shift;
 	__u32 reader;		/* the PID namespace whose PIDs index the map `traced` */
 	__u8 calls[FILE_CALLS]; /* enum file_call */
@@ -51,6 +53,7 @@ enum file_write_kind {
 	FILE_WRITE_ANYWHERE,
 	FILE_WRITE_MAPPED,	     /* a shared, writable mapping */
 	FILE_WRITE_MAPPED_READ_ONLY, /* a shared mapping that mprotect() could make writable */
+	FILE_WRITE_UNTRACKED,	     /* another program submits AIO writes, of which fanotify says nothing */
 	FILE_WRITE_SUBMITTED,	     /* no file: the io_submit() of `submitter` has returned */
 };
 
@@ -66,7 +69,7 @@ struct file_write {
 	__u32 kind;
 	__u32 submitter;  /* 0, or the thread that is about to submit this write with AIO */
 	__u32 truncation; /* the entry of the map `lengths` for the file's size before the write, or 0 */
-	__u32 padding;
+	__u32 process;	  /* of the submitter, in the PID namespace of the reader */
 };
 
 #endif

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Holds back the reports of Linux AIO writes until their content is in the file. That is known once io_submit()
- * has returned and the application has then had no request in flight.
+ * has returned and its process has then had no request in flight.
  */
 #include "ckpt/datastream/sender.h"
+#include "userland/lib/loaders/file_writes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -21,6 +22,18 @@ static void add_write(struct write_list *all, const struct file_write *w)
 	all->bytes += write_bytes(w);
 }
 
+/* The list stays 0-terminated. */
+static void note_submitter(struct aio_writes *aio, pid_t pid)
+{
+	for (size_t i = aio->submitters; i--;)
+		if (aio->submitter[i] == pid)
+			return;
+	aio->submitter =
+		grow(aio->submitter, &aio->submitter_size, aio->submitters * sizeof(pid), 2 * sizeof(pid));
+	aio->submitter[aio->submitters++] = pid;
+	aio->submitter[aio->submitters] = 0;
+}
+
 /* A `submitter` of 0 stands for all threads. */
 static void end_submission(struct aio_writes *aio, uint32_t submitter)
 {
@@ -30,9 +43,12 @@ static void end_submission(struct aio_writes *aio, uint32_t submitter)
 	for (size_t i = 0; i < calls->n; i++) {
 		const struct file_write *w = &calls->write[i];
 
-		if (submitter && w->submitter != submitter)
+		if (submitter && w->submitter != submitter) {
 			calls->write[kept++] = *w;
-		else if (aio->in_flight.n < HELD_MAX)
+			continue;
+		}
+		note_submitter(aio, (pid_t)w->process);
+		if (aio->in_flight.n < HELD_MAX)
 			add_write(&aio->in_flight, w);
 		else
 			aio->incomplete = true;
@@ -48,11 +64,13 @@ void aio_writes_hold(struct data_sender *s, const struct file_write *w)
 		add_write(&s->aio.submitting, w);
 }
 
+/* A submitter that is exiting is no longer listed among the application's processes. */
 static bool have_completed(const struct data_sender *s, enum aio_patience patience)
 {
-	_free_ pid_t *pids = s->source.pids();
+	_free_ pid_t *all = s->aio.incomplete ? s->source.pids() : NULL;
 
-	return s->source.settle_aio(pids, patience);
+	return s->source.settle_aio(s->aio.submitters ? s->aio.submitter : NULL, patience) &&
+	       s->source.settle_aio(all, patience) && !file_writes_sees_io_destroy(s->tracer);
 }
 
 /* The dump waits for all requests before it announces the freeze. */
@@ -69,7 +87,7 @@ void aio_writes_release(struct data_sender *s, enum aio_patience patience)
 		changes_apply_write(s, &aio->in_flight.write[i]);
 	if (aio->incomplete)
 		changes_suspect_all(s);
-	aio->in_flight.n = aio->in_flight.bytes = 0;
+	aio->in_flight.n = aio->in_flight.bytes = aio->submitters = 0;
 	aio->incomplete = false;
 }
 
@@ -77,4 +95,5 @@ void aio_writes_free(struct data_sender *s)
 {
 	free(s->aio.submitting.write);
 	free(s->aio.in_flight.write);
+	free(s->aio.submitter);
 }

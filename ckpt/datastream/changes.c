@@ -99,8 +99,12 @@ static void on_write(void *sender, const struct file_write *w)
 {
 	if (w->submitter)
 		aio_writes_hold(sender, w);
-	else if (w->kind == FILE_WRITE_MAPPED || w->kind == FILE_WRITE_MAPPED_READ_ONLY)
-		mappings_note(sender, w->inode, w->kind == FILE_WRITE_MAPPED);
+	else if (w->kind == FILE_WRITE_MAPPED_READ_ONLY)
+		mappings_note(sender, w->inode, MAPPING_READS);
+	else if (w->kind == FILE_WRITE_MAPPED)
+		mappings_note(sender, w->inode, MAPPING_WRITES);
+	else if (w->kind == FILE_WRITE_UNTRACKED)
+		mappings_note(sender, w->inode, MAPPING_UNTRACKED);
 	else
 		changes_apply_write(sender, w);
 }

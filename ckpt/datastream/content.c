@@ -92,7 +92,7 @@ static int put_changes(const struct file *f, struct node *n, struct record open,
 	p = tree_take(&f->dir->tree, n);
 	n->size = size;
 	n->modified &= !p.all && kept;
-	mappings_write_back(f->dir, n, f->fd, size);
+	mappings_write_back(f->dir, n, f->fd, p.all || s->in_progress > WRITE_BACK_BYTES);
 	err = wire_put(s, open, path);
 	for (size_t i = 0; !err && i < p.len / sizeof(struct range); i++) {
 		const struct range *r = (struct range *)p.list + i;
@@ -152,9 +152,7 @@ int content_send(struct dir *d)
 
 	d->tree.epoch++;
 	while ((n = tree_next(&d->tree, QUEUE_CONTENT))) {
-		/* A write-back could delay the freeze. */
-		const bool waits = n->reports_dirty_pages && d->sender->pass == DATA_PASS_FOLLOW;
-		const int err = waits ? -ESTALE : put_node(d, n);
+		const int err = put_node(d, n);
 
 		if (err == -ESTALE)
 			tree_queue(&d->tree, n, QUEUE_CONTENT);

@@ -19,30 +19,28 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 
-#define WRITE_BACK_BYTES (256 << 20) /* reports are collected between these steps */
-
 /* A file_key() that has had a shared mapping at some time during the migration. */
 struct mapping {
 	struct link link;
-	bool writable;
+	enum mapping_access access;
 };
 
 /* ---- finding the mappings ---- */
 
-void mappings_note(struct data_sender *s, uint64_t inode, bool writable)
+void mappings_note(struct data_sender *s, uint64_t inode, enum mapping_access access)
 {
 	struct link *l = index_find(&s->mappings, inode, NULL);
 	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
 
 	if (!l)
 		index_add(&s->mappings, &m->link, inode);
-	m->writable |= writable;
+	m->access = access > m->access ? access : m->access;
 }
 
 void mappings_assume_writable(struct data_sender *s)
 {
 	index_for_all(m, &s->mappings)
-		link_owner(m, struct mapping, link)->writable = true;
+		mappings_note(s, m->key, MAPPING_WRITES);
 }
 
 static bool may_become_writable(pid_t pid, const struct procfs_map *map)
@@ -58,7 +56,7 @@ static bool may_become_writable(pid_t pid, const struct procfs_map *map)
  * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
  * Other paths are not looked up, because an unreachable file server would block that.
  */
-static void note_by_path(struct dir *d, const char *mapped, bool writable)
+static void note_by_path(struct dir *d, const char *mapped, enum mapping_access access)
 {
 	char stored[PATH_MAX];
 	const char *path = image_node_path(mapped, stored);
@@ -66,7 +64,7 @@ static void note_by_path(struct dir *d, const char *mapped, bool writable)
 
 	if ((path == stored || (d->fs_type == OVERLAYFS_SUPER_MAGIC && data_dirs_overlap(path, d->name))) &&
 	    lstat(path, &st) == 0)
-		mappings_note(d->sender, file_key(d->device, st.st_ino), writable);
+		mappings_note(d->sender, file_key(d->device, st.st_ino), access);
 }
 
 /* The tracer does not see the mprotect() calls of other programs. */
@@ -77,12 +75,13 @@ static void find_mappings_of(struct data_sender *s, pid_t pid, bool is_own)
 
 	while (procfs_next_map(&maps, &map)) {
 		const bool writes = procfs_map_writes_file(&map);
+		const enum mapping_access access = writes || !is_own ? MAPPING_WRITES : MAPPING_READS;
 
 		if (map.perms[3] != 's' || (!writes && !may_become_writable(pid, &map)))
 			continue;
-		mappings_note(s, file_key(map.device, map.inode), writes || !is_own);
+		mappings_note(s, file_key(map.device, map.inode), access);
 		for_each_dir(d, s)
-			note_by_path(d, map.path, writes || !is_own);
+			note_by_path(d, map.path, access);
 	}
 }
 
@@ -121,18 +120,31 @@ void mappings_free(struct data_sender *s)
 
 /* ---- comparing or tracking their files ---- */
 
+static bool changes_unseen(const struct link *mapping, const struct node *n)
+{
+	const enum mapping_access access = link_owner(mapping, struct mapping, link)->access;
+
+	return n->type == S_IFREG &&
+	       (access == MAPPING_UNTRACKED || (access == MAPPING_WRITES && !n->reports_dirty_pages));
+}
+
 void mappings_suspect_files(struct dir *d)
 {
-	index_for_all(m, &d->sender->mappings) {
-		if (!link_owner(m, struct mapping, link)->writable)
-			continue;
-		index_for_each(l, &d->tree.by_inode, m->key) {
-			struct node *n = link_owner(l, struct node, by_inode);
+	index_for_all(m, &d->sender->mappings)
+		index_for_each(l, &d->tree.by_inode, m->key)
+			if (changes_unseen(m, link_owner(l, struct node, by_inode)))
+				tree_change_all(&d->tree, link_owner(l, struct node, by_inode));
+}
 
-			if (n->type == S_IFREG && !n->reports_dirty_pages)
-				tree_change_all(&d->tree, n);
-		}
-	}
+uint64_t mappings_suspected_bytes(struct dir *d)
+{
+	uint64_t bytes = 0;
+
+	index_for_all(m, &d->sender->mappings)
+		index_for_each(l, &d->tree.by_inode, m->key)
+			if (changes_unseen(m, link_owner(l, struct node, by_inode)))
+				bytes += link_owner(l, struct node, by_inode)->size;
+	return bytes;
 }
 
 void mappings_forget_tracking(struct data_sender *s)
@@ -155,23 +167,25 @@ void mappings_begin_tracking(struct dir *d, struct node *n, int fd)
 	struct data_sender *s = d->sender;
 	struct link *m = index_find(&s->mappings, n->by_inode.key, NULL);
 
-	if (!m || !link_owner(m, struct mapping, link)->writable || n->reports_dirty_pages || d->untracked ||
-	    s->pass != DATA_PASS_ROUND || data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
+	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||
+	    d->untracked || s->pass != DATA_PASS_ROUND ||
+	    data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
 		return;
 	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
 	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
 }
 
 /* An error stays pending for the application's own descriptors. */
-void mappings_write_back(struct dir *d, struct node *n, int fd, uint64_t size)
+void mappings_write_back(struct dir *d, struct node *n, int fd, bool may_be_much)
 {
 	const unsigned int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
 				   SYNC_FILE_RANGE_WAIT_AFTER;
+	const uint64_t size = n->size, step = may_be_much ? WRITE_BACK_BYTES : size;
 
-	if (d->sender->pass != DATA_PASS_ROUND)
+	if (d->sender->pass >= DATA_PASS_FROZEN)
 		return;
-	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += WRITE_BACK_BYTES) {
-		if (sync_file_range(fd, (off_t)at, WRITE_BACK_BYTES, flags) < 0)
+	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += step) {
+		if (sync_file_range(fd, (off_t)at, (off_t)step, flags) < 0)
 			n->reports_dirty_pages = false;
 		send_tick(d->sender);
 	}

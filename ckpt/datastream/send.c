@@ -214,7 +214,7 @@ static int finish_queues(struct data_sender *s)
 
 static int run_pass(struct data_sender *s)
 {
-	uint64_t compared = 0, again = 0;
+	uint64_t compared = 0, again = 0, mapped = 0;
 	int err = 0;
 
 	if (s->pass == DATA_PASS_ROUND) {
@@ -231,9 +231,11 @@ static int run_pass(struct data_sender *s)
 		return err ?: finish_queues(s);
 	if (err || s->pass != DATA_PASS_ROUND)
 		return err;
-	s->compared = compared;
 	err = commit(s, true);
 	data_sender_collect(s);
+	for_each_dir(d, s) /* the tracking of mapped files may have ended during this pass */
+		mapped += mappings_suspected_bytes(d);
+	s->compared = compared > mapped ? compared : mapped;
 	return err;
 }
 

@@ -49,6 +49,8 @@ struct write_list {
 
 struct aio_writes {
 	struct write_list submitting, in_flight;
+	pid_t *submitter; /* the processes of `in_flight` */
+	size_t submitters, submitter_size;
 	bool incomplete; /* other writes may be in flight too */
 };
 
@@ -124,15 +126,25 @@ void changes_note(const struct dir *d, struct node *n, const struct stat *st);
 
 /* ---- mappings.c ---- */
 
-void mappings_note(struct data_sender *s, uint64_t inode, bool writable);
+#define WRITE_BACK_BYTES (32 << 20) /* in one step, during which no reports are collected */
+
+enum mapping_access {
+	MAPPING_READS, /* until an mprotect() */
+	MAPPING_WRITES,
+	MAPPING_UNTRACKED, /* the file also gets AIO writes of another program, which may bypass the page cache */
+};
+
+void mappings_note(struct data_sender *s, uint64_t inode, enum mapping_access access);
 void mappings_assume_writable(struct data_sender *s);
 /* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
 void mappings_find(struct data_sender *s, bool of_others);
 /* Queues the files that can change without a report. */
 void mappings_suspect_files(struct dir *d);
+/* Returns their size. */
+uint64_t mappings_suspected_bytes(struct dir *d);
 /* Call before a file's pending changes are taken, and the second one between that and reading them. */
 void mappings_begin_tracking(struct dir *d, struct node *n, int fd);
-void mappings_write_back(struct dir *d, struct node *n, int fd, uint64_t size);
+void mappings_write_back(struct dir *d, struct node *n, int fd, bool may_be_much);
 /* Call after reports were lost. */
 void mappings_forget_tracking(struct data_sender *s);
 void mappings_free(struct data_sender *s);

@@ -107,9 +107,10 @@ static bool stop_all(struct paused *all)
 	return stopped;
 }
 
+/* The first thread is released last; see seize(). */
 static void resume_all(const struct paused *all)
 {
-	for (size_t i = 0; i < all->n; i++) {
+	for (size_t i = all->n; i--;) {
 		blocked_call_resume(all->tid[i]);
 		trace(PTRACE_DETACH, all->tid[i], 0, 0);
 	}

@@ -49,6 +49,11 @@ bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
 	return false;
 }
 
+bool file_writes_sees_io_destroy(const struct write_tracer *w)
+{
+	return false;
+}
+
 static void complete(void)
 {
 }

@@ -85,7 +85,7 @@ run_load 8 $((MOVES / 10 + 5))
 step "a request that a hanging disk does not finish keeps the application where it is"
 on n1 sh -ec 'mkdir /mnt/upper; truncate -s 40M /mnt/ext4/upper; mkfs.ext4 -q -O ^has_journal /mnt/ext4/upper
 	mount -o loop,noatime,noinit_itable /mnt/ext4/upper /mnt/upper'
-cp "$TEST_TOP/tests/net/support/aio.py" "$NETDIR/share/"
+cp "$TEST_TOP"/tests/net/support/{aio,late_requests}.py "$NETDIR/share/"
 app=waits
 on n1 ssi-run --detach --name $app python3 -uc 'import os, signal, sys; sys.path.append("/share"); import aio
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
@@ -105,41 +105,39 @@ on n1 netctl migrate $app n2
 
 stop $app
 
-# The disk serves its requests in order, so the read waits too. The sender reads a preallocated range without the disk.
-step "requests that complete long after pre-copy has seen them reach the target"
-app=late D=/mnt/upper/late
-on n1 sh -ec "mkdir $D /srv/marks; head -c 4K /dev/urandom >$D/table; fallocate -l 1M $D/table"
+# migrate_with_late_requests MODE: see late_requests.py. The disk hangs from the end of pre-copy until just before the freeze.
+migrate_with_late_requests()
+{
+	local mark
+	app=$1 D=/mnt/upper/$1
+	on n1 sh -ec "mkdir $D /srv/$1; head -c 4K /dev/urandom >$D/table; fallocate -l 1M $D/table"
+	on n1 ssi-run --detach --name "$1" --data "$D" --data "/srv/$1" python3 -u /share/late_requests.py "$D/table" "$1"
+	wait_for "the program" 20 printed ready
+	on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
+	on n1 netctl migrate "$1" n2 >"$TMP/result" 2>&1 &
+	wait_for "pre-copy" 60 on n1 test -e /run/at-gate
+	on n1 sh -c 'sync -f /mnt/upper; fsfreeze -f /mnt/ext4'
+	on n1 netctl signal "$1" USR1
+	wait_for "the requests" 20 printed submitted
+	for mark in 1 2; do # the second mark is sent by a pass that began after the submission
+		on n1 mkdir "/srv/$1/$mark"
+		wait_for "the sender" 30 on n2 test -e "/srv/$1.netssi/copy/$mark"
+	done
+	on n1 fsfreeze -u /mnt/ext4
+	wait_for "the completions" 20 printed completed
+	on n1 rm /run/shut
+	wait $! || fail "$(cat "$TMP/result")"
+	on n1 netctl signal "$1" USR1
+	wait_for "the comparison" 20 printed read:
+	assert_eq "$(on n1 netctl logs "$1" | grep read:)" "read: True written: True"
+}
+
 on n1 netctl set verify off
 on n1 netctl set pause_ms 600000 # the requests are made while netd waits for CRIU
-on n1 ssi-run --detach --name $app --data $D --data /srv/marks python3 -uc 'import mmap, os, signal, sys; sys.path.append("/share"); import aio
-signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
-memory = mmap.mmap(-1, 32 << 20, flags=mmap.MAP_PRIVATE); memory.write(b"x" * len(memory)); buffer = memoryview(memory)[:4096]
-fd, context = os.open(sys.argv[1], os.O_RDWR | os.O_DIRECT), aio.setup()
-print("ready"); signal.sigwait([signal.SIGUSR1])
-aio.submit(context, aio.PWRITE, fd, aio.page, 1 << 19); aio.submit(context, aio.PREAD, fd, buffer)
-aio.await_tracker(memoryview(memory)[-4096:]); aio.await_tracker(memoryview(memory)[-4096:]); print("submitted")
-print("completed", aio.result(context) + aio.result(context)); signal.sigwait([signal.SIGUSR1])
-table = open(sys.argv[1], "rb").read()
-print("read:", buffer == table[:4096], "written:", table[1 << 19:][:4096] == aio.page[:]); signal.pause()' $D/table
-wait_for "the program" 20 printed ready
-on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
-on n1 netctl migrate $app n2 >"$TMP/result" 2>&1 &
-move=$!
-wait_for "pre-copy" 60 on n1 test -e /run/at-gate
-on n1 sh -c 'sync -f /mnt/upper; fsfreeze -f /mnt/ext4'
-on n1 netctl signal $app USR1
-wait_for "the requests" 20 printed submitted
-for mark in 1 2; do
-	on n1 mkdir /srv/marks/$mark
-	wait_for "the sender" 30 on n2 test -e /srv/marks.netssi/copy/$mark
+for mode in destroyed exited reaped; do
+	step "requests that complete long after pre-copy has seen them reach the target: $mode"
+	migrate_with_late_requests $mode
 done
-on n1 fsfreeze -u /mnt/ext4
-wait_for "the completions" 20 printed "completed 8192"
-on n1 rm /run/shut
-wait $move || fail "$(cat "$TMP/result")"
-on n1 netctl signal $app USR1
-wait_for "the comparison" 20 printed read:
-assert_eq "$(on n1 netctl logs $app | grep read:)" "read: True written: True"
 
 step "--dry-run refuses a target that has no room for the context"
 on n1 sh -c 'echo 1 >/run/limit; mount --bind /run/limit /proc/sys/fs/aio-max-nr'

@@ -74,6 +74,18 @@ for place in $PLACES; do
 	done
 done
 
+step "another program writes with Linux AIO, which fanotify does not report"
+on n1 sh -c "mkdir -p /mnt/ext4/app$((apps + 1))/data; head -c 1M /dev/zero >/mnt/ext4/app$((apps + 1))/data/outside"
+begin_changing /mnt/ext4 ranges
+on n1 env PYTHONPATH=/var/tmp python3 -uc 'import aio, os, sys, time
+context = aio.setup(); aio.page[:7] = b"outside"
+aio.submit(context, aio.PWRITE, os.open(sys.argv[1], os.O_WRONLY | os.O_DIRECT), aio.page); print("written", aio.result(context))
+time.sleep(1000)' "$D/outside" >"$TMP/outsider" </dev/null &
+wait_for "the write" 20 has "written 4096" "$TMP/outsider"
+change
+finish_changing
+on n2 grep -qa outside "$D/outside"
+
 step "another program gets the PID of an exited process of the application"
 on n1 sh -c "mkdir -p /mnt/ext4/app$((apps + 1))/data; head -c 1M /dev/zero >/mnt/ext4/app$((apps + 1))/data/rewritten"
 begin_changing /mnt/ext4 ranges
@@ -125,6 +137,7 @@ step "--dry-run names the cause of a comparison, and includes it in the estimate
 estimate() { on n1 netctl migrate "$1" n2 --dry-run -j | jq '.[0].estimated_parts.files'; }
 for place in /mnt/ramfs /mnt/tmpfs; do
 	app=noted D=$place/noted
+	provide $place
 	on n1 sh -c "mkdir $D; : >$D/file"
 	on n1 ssi-run --detach --name $app --data $D python3 -uc 'import mmap, signal, sys
 file = open(sys.argv[1], "r+b"); file.truncate(40 << 20); memory = mmap.mmap(file.fileno(), 0); print("ready"); signal.pause()' $D/file

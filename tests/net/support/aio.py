@@ -7,7 +7,7 @@ import struct
 import time
 
 PREAD, PWRITE, POLL = 0, 1, 5
-SETUP, SUBMIT, GET_EVENTS = (206, 209, 208) if os.uname().machine == "x86_64" else (0, 2, 4)
+SETUP, DESTROY, SUBMIT, GET_EVENTS = (206, 207, 209, 208) if os.uname().machine == "x86_64" else (0, 1, 2, 4)
 libc = ctypes.CDLL(None, use_errno=True)
 page = mmap.mmap(-1, 4096, flags=mmap.MAP_PRIVATE)  # aligned for O_DIRECT
 page.write(os.urandom(4096))

@@ -49,6 +49,7 @@ static const struct file_writes_state initial = {.calls = {
 							 [SYS_open_by_handle_at] = FILE_CALL_OPENAT,
 							 [SYS_openat2] = FILE_CALL_OPEN_OTHER,
 							 [SYS_io_submit] = FILE_CALL_SUBMIT,
+							 [SYS_io_destroy] = FILE_CALL_DESTROY,
 							 [SYS_io_uring_enter] = FILE_CALL_OPAQUE,
 							 [SYS_io_uring_register] = FILE_CALL_OPAQUE,
 						 }};
@@ -139,4 +140,12 @@ bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
 	return (w->programs->links.page_becomes_dirty_fd > 0 ||
 		file_writes__page_becomes_dirty__attach(w->programs) > 0) &&
 	       bpf_map_update_elem(w->programs->maps.mapped.map_fd, &inode, &(__u8){1}, BPF_ANY) == 0;
+}
+
+bool file_writes_sees_io_destroy(const struct write_tracer *w)
+{
+	struct file_writes_state state;
+
+	return bpf_map_lookup_elem(w->programs->maps.state.map_fd, &(__u32){0}, &state) < 0 ||
+	       state.destructions;
 }

@@ -23,6 +23,8 @@ unsigned int file_writes_read(struct write_tracer *w);
 bool file_writes_traces(const struct write_tracer *w, pid_t pid);
 /* Returns a number that each truncate() to this size changes, or 0 if there has been none. */
 __u32 file_writes_truncation(const struct write_tracer *w, __u64 size);
+/* Returns true during an io_destroy(), which waits for requests that can no longer be counted. */
+bool file_writes_sees_io_destroy(const struct write_tracer *w);
 /* From now on, reports each page of the file that becomes dirty. `inode` is its file_key(). */
 bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode);
 

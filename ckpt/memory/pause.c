@@ -46,10 +46,11 @@ static bool await_stop(pid_t tid)
 	return false;
 }
 
-static bool is_seized(const struct paused *all, pid_t tid)
+/* Each listing has the threads in the same order, so the search continues from the last result. */
+static bool is_seized(const struct paused *all, size_t known, size_t *at, pid_t tid)
 {
-	for (size_t i = 0; i < all->n; i++)
-		if (all->tid[i] == tid)
+	for (size_t i = 0; i < known; i++, *at = (*at + 1) % known)
+		if (all->tid[*at] == tid)
 			return true;
 	return false;
 }
@@ -67,10 +68,13 @@ static bool seize(const struct paused *all, pid_t tid)
 
 static bool interrupt_new(struct paused *all)
 {
+	const size_t known = all->n;
+	size_t at = 0;
+
 	proc_each_thread(e, all->pid) {
 		const pid_t tid = e.number;
 
-		if (is_seized(all, tid))
+		if (is_seized(all, known, &at, tid))
 			continue;
 		if (!seize(all, tid)) {
 			if (errno == ESRCH)

@@ -148,7 +148,8 @@
  *       cpu        CPU features that the application may use
  *       conns      format in which ssi_core can export its connections, or 0 if it cannot
  *       conns_why  the reason if `conns` is 0
- *       memory     memory size in bytes
+ *       memory     memory size in bytes; for a migration, it includes unmapped shared memory
+ *       frozen_memory  without "memory_stream": the bytes that pre-dumps leave to the freeze
  *       tracks     true if CRIU can track dirty pages, so that its pre-dumps are possible
  *       memory_stream  only if the memory stream pays: {"pipes","alone"}, as `ready` would reply,
  *                  and "untracked", as for `memory-round`

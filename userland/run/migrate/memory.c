@@ -168,6 +168,8 @@ void migrate_memory_offer(const pid_t *pids, json_t *reply)
 		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
 	if (survey.pays)
 		json_object_set_new(reply, "memory_stream", stream_offer(pids, survey.frozen));
+	else
+		json_object_set_new(reply, "frozen_memory", json_integer((json_int_t)survey.frozen));
 }
 
 void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)

@@ -59,6 +59,7 @@ static uint64_t frozen_memory(const struct move_source *s)
 		       (s->sent.end ? 0 : count(json_object_get(s->checked, "memory_stream"), "untracked"));
 	if (!s->tracks || move_converge(s->memory, NULL, 0) != ENOUGH_NOT || (s->sent.end && !s->sent.rounds))
 		return s->memory;
+	left += count(s->checked, "frozen_memory"); /* CRIU's pre-dumps omit shared memory */
 	return left < s->memory ? left : s->memory;
 }
 

@@ -20,9 +20,10 @@
 #define ORIGINS_MAX	 16 /* the vanished ranges with which a new mapping is compared */
 #define VDSO_MAX_BYTES	 (32 << 10)
 
-#define VM_GROWSDOWN (1ULL << 8)
-#define VM_DONTDUMP  (1ULL << 26)
-#define VM_SPECIAL   (1ULL << 37 | 1ULL << 38 | 1ULL << 40) /* shadow stacks and MAP_DROPPABLE */
+#define VM_GROWSDOWN  (1ULL << 8)
+#define VM_DONTDUMP   (1ULL << 26)
+#define VM_NOHUGEPAGE (1ULL << 30)
+#define VM_SPECIAL    (1ULL << 37 | 1ULL << 38 | 1ULL << 40) /* shadow stacks and MAP_DROPPABLE */
 
 static int flags_reader = -1; /* the BPF iterator over the flags of mappings */
 static bool reads_inaccessible;
@@ -44,6 +45,14 @@ static void add_range(struct ranges *to, struct range r)
 {
 	to->list = grow(to->list, &to->size, to->n * sizeof(r), sizeof(r));
 	to->list[to->n++] = r;
+}
+
+static bool is_sparse(int pagemap, const struct range *r)
+{
+	const uint64_t needed = size_of(r) > SPARSE_MAX_BYTES ? size_of(r) / MEMORY_PAGE / SPARSE_MAX_RATIO
+							      : RESIDENT_MIN_PAGES;
+
+	return size_of(r) > LARGE_BYTES && !pagemap_has_pages(pagemap, r->start, r->end, needed);
 }
 
 /* ---- the list of mappings ---- */
@@ -76,6 +85,12 @@ static bool allows_flags(FILE *all, struct task_vm_flags *vm, const struct procf
 	       !may_replace_vdso(map, vm->flags);
 }
 
+/* CRIU copies the few pages of a thread's stack faster than a remote call protects its guard. MAP_STACK sets the flag. */
+static bool is_idle_stack(int pagemap, const struct range *r, uint64_t flags, uint64_t guard_end)
+{
+	return r->start == guard_end && flags & VM_NOHUGEPAGE && is_sparse(pagemap, r);
+}
+
 /* A new or moved mapping is not registered, even if it has the address of an old one. */
 static struct ranges list_mappings(struct process *p)
 {
@@ -86,7 +101,7 @@ static struct ranges list_mappings(struct process *p)
 	struct task_vm_flags vm = {0};
 	struct ranges found = {0};
 	struct procfs_map map;
-	uint64_t end = 0;
+	uint64_t end = 0, guard_end = 0;
 
 	for (p->mapped = 0; procfs_next_map(&maps, &map);) {
 		struct range r = {map.start, map.end, map.end};
@@ -98,10 +113,12 @@ static struct ranges list_mappings(struct process *p)
 		if (found.n && found.list[found.n - 1].end == end)
 			found.list[found.n - 1].limit = map.start;
 		end = map.end;
+		guard_end = strcmp(map.perms, "---p") == 0 ? end : guard_end;
 		if (!is_anonymous(&map) || !allows_protection(&map))
 			continue;
 		r.is_registered = pagemap_is_registered(pagemap, map.start);
-		if (r.is_registered || allows_flags(flags, &vm, &map))
+		if (r.is_registered ||
+		    (allows_flags(flags, &vm, &map) && !is_idle_stack(pagemap, &r, vm.flags, guard_end)))
 			add_range(&found, r);
 	}
 	return found;
@@ -243,14 +260,6 @@ static void follow_moves(const struct process *p, struct ranges *found)
 				    r->end);
 	}
 	free(vanished.list);
-}
-
-static bool is_sparse(int pagemap, const struct range *r)
-{
-	const uint64_t needed = size_of(r) > SPARSE_MAX_BYTES ? size_of(r) / MEMORY_PAGE / SPARSE_MAX_RATIO
-							      : RESIDENT_MIN_PAGES;
-
-	return size_of(r) > LARGE_BYTES && !pagemap_has_pages(pagemap, r->start, r->end, needed);
 }
 
 /* Collects the adjacent ranges without an area. Returns false if `first` is not one, or exceeds the budget. */

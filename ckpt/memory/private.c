@@ -169,19 +169,23 @@ uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
 	return bytes;
 }
 
-void private_send(enum tracker_stage stage, bool keep)
+uint64_t private_send(enum tracker_stage stage, bool keep)
 {
+	uint64_t missed = 0;
+
 	each_tracked(p) {
 		each_range(r, &p->ranges) {
 			if (area_send(pages_of(r), keep))
 				continue;
 			r->unreadable |= pagemap_has_guard(p->pagemap, r->start, r->end);
+			missed += r->unreadable ? 0 : area_marked_bytes(pages_of(r));
 			if (stage >= STAGE_FROZEN)
 				sender_fail(-EAGAIN,
 					    "the memory of process %d at %#" PRIx64 " became unreadable",
 					    p->pid, r->start);
 		}
 	}
+	return missed;
 }
 
 uint64_t private_bytes(void)

@@ -16,7 +16,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#define PAUSE_MIN_MS 2 /* between the rounds before the freeze */
+#define ATTEMPTS_MAX	 8
+#define MISSED_MAX_BYTES (4ULL << 20)
+#define PAUSE_MIN_MS	 2 /* between the rounds before the freeze */
 
 struct reply {
 	int err;
@@ -80,11 +82,11 @@ static uint64_t collect(enum tracker_stage stage)
 	return bytes + (interrupted(0) ? 0 : shared_collect(&hooks, stage));
 }
 
-/* A page is read only after every write that began before its protection has ended. */
-static void running_round(enum tracker_stage stage)
+/* A page is read only after every write that began before its protection has ended. Returns as private_send(). */
+static uint64_t running_round(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = NULL;
-	uint64_t marked;
+	uint64_t marked, missed;
 	bool settled;
 
 	marked = collect(stage);
@@ -92,10 +94,11 @@ static void running_round(enum tracker_stage stage)
 	pids = must(hooks.pids());
 	settled = !interrupted(0) && settle_calls(pids, interrupted) &&
 		  settle_aio(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
-	private_send(stage, !settled);
+	missed = private_send(stage, !settled);
 	shared_send(!settled);
 	if (!interrupted(0))
 		sender_signal(MEMORY_SYNC);
+	return missed;
 }
 
 static int result(char error[CKPT_ERROR_MAX])
@@ -113,7 +116,9 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 	_free_ pid_t *pids = NULL;
 	uint64_t anonymous, shared;
 
-	running_round(STAGE_ATTACHES);
+	/* A round that a moving mapping has cut short would look as if pre-copy had converged. */
+	for (int i = 0; i < ATTEMPTS_MAX && running_round(STAGE_ATTACHES) > MISSED_MAX_BYTES; i++)
+		;
 	round->bytes = sender_take_bytes();
 	round->left = collect(STAGE_FOLLOWS);
 	pids = must(hooks.pids());

@@ -44,7 +44,8 @@ bool tracker_borrows_memory(pid_t pid);
  *   verify   makes the target compare the memory in the plan
  */
 uint64_t private_collect(const pid_t *pids, enum tracker_stage stage);
-void private_send(enum tracker_stage stage, bool keep);
+/* Returns the marked bytes of the mappings that have vanished or moved since the collection. */
+uint64_t private_send(enum tracker_stage stage, bool keep);
 void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
 void private_verify(void);
 uint64_t private_bytes(void);			  /* returns the resident size of the tracked memory */

@@ -142,6 +142,8 @@ int count_requests(struct bpf_iter__task *ctx)
 								       : NULL;
 	if (!table)
 		return 0;
+	/* This writes zeros that the verifier does not know. Linux 6.12 would follow every value of the sums. */
+	bpf_probe_read_kernel(&walk.found, sizeof(walk.found), NULL);
 	walk.anchor = word_at(address_of(&anchor) + bpf_core_field_offset(struct bpf_array, value));
 	bpf_loop(BPF_CORE_READ(table, nr), add_context, &walk, 0);
 	bpf_seq_write(ctx->meta->seq, &walk.found, sizeof(walk.found));

@@ -323,12 +323,13 @@ static __always_inline struct target target_of(const struct call *c)
 /* Returns the PID that fanotify reports to the reader, or 0. */
 static __always_inline __u32 pid_for_reader(const struct file_writes_state *s, struct pid *pid)
 {
-	const unsigned int level = BPF_CORE_READ(pid, level);
+	unsigned int level = BPF_CORE_READ(pid, level);
 
 	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
 		struct upid *seen = (void *)pid + bpf_core_field_offset(struct pid, numbers) +
 				    i * bpf_core_type_size(struct upid);
 
+		barrier_var(level); /* Linux 6.1 cannot verify the loop if the compiler joins its two limits */
 		if (BPF_CORE_READ(seen, ns, ns.inum) == s->reader)
 			return BPF_CORE_READ(seen, nr);
 	}

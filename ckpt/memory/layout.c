@@ -19,7 +19,7 @@ struct preparation {
 	struct layout *layout;
 	const struct plan *plan;
 	int images;
-	bool has_task_state; /* the images of the first releases lack it */
+	bool has_task_state; /* it restores the locks; the images of the first releases lack it */
 	bool overcommits;
 	/* The rest belongs to the current process, and advances with the addresses. */
 	pid_t pid;
@@ -110,6 +110,17 @@ static bool has_inner_protection(const struct mm_mapping *run, size_t n)
 	return false;
 }
 
+/* With overcommit, the kernel still refuses a single mapping that is larger than the memory. */
+static bool can_be_writable(const struct preparation *p, const struct mm_mapping *m)
+{
+	const uint64_t size = m->end - m->start;
+
+	if (is_writable(m) || size <= CHARGED_MAX_BYTES)
+		return true;
+	return p->overcommits && (m->was.flags & MAP_NORESERVE ||
+				  size / (uint64_t)getpagesize() < (uint64_t)sysconf(_SC_PHYS_PAGES));
+}
+
 /*
  * CRIU does not make an empty piece writable while it fills the others, so such a piece separates them. Stacks and other
  * sparse pieces stay separate, because together they would be filled with huge pages.
@@ -121,7 +132,7 @@ static void bridge_empty_pieces(struct preparation *p, struct mm_mapping *run, s
 	for (struct mm_mapping *m = run; m < run + n; m++) {
 		const uint64_t size = m->end - m->start, data = data_bytes(p, m);
 
-		if (!data && (p->overcommits || is_writable(m) || size <= CHARGED_MAX_BYTES))
+		if (!data && can_be_writable(p, m))
 			continue;
 		while (full && data >= size / 2 && ++full < m)
 			if (!is_writable(full))
@@ -130,24 +141,27 @@ static void bridge_empty_pieces(struct preparation *p, struct mm_mapping *run, s
 	}
 }
 
-/* CRIU creates a locked piece with MAP_LOCKED, which fills it before its neighbours exist. */
-static void defer_partial_locks(struct mm_mapping *run, size_t n)
+/*
+ * CRIU creates a locked piece with MAP_LOCKED, which fills it before its neighbours exist. That flag would also fill an
+ * empty piece that has been made writable, however large it is.
+ */
+static void defer_locks(struct mm_mapping *run, size_t n)
 {
-	bool partial = false;
+	bool defers = false;
 
 	for (size_t i = 0; i < n; i++)
-		partial |= !(run[i].was.flags & MAP_LOCKED);
-	for (size_t i = 0; partial && i < n; i++)
+		defers |= !(run[i].was.flags & MAP_LOCKED) || run[i].is.protection != run[i].was.protection;
+	for (size_t i = 0; defers && i < n; i++)
 		run[i].is.flags &= ~(uint64_t)MAP_LOCKED;
 }
 
 /* The memory stream's areas are readable and writable. */
 static void prepare_anonymous(struct preparation *p, struct mm_mapping *run, size_t n)
 {
-	if (has_inner_protection(run, n))
+	if (p->has_task_state && has_inner_protection(run, n))
 		bridge_empty_pieces(p, run, n);
 	for (struct mm_mapping *m = run; m < run + n; m++) {
-		const bool is_streamed = p->range && plan_covers(p->plan, &p->range, m->start, m->end);
+		const bool is_streamed = p->range && plan_covered_bytes(p->plan, &p->range, m->start, m->end);
 
 		if (m->was.protection != (is_streamed ? READ_WRITE : m->is.protection))
 			protect_later(p, m);
@@ -161,10 +175,10 @@ static void prepare_run(void *arg, pid_t pid, struct mm_mapping *run, size_t n)
 
 	if (pid != p->pid)
 		begin_process(p, pid);
-	if (p->has_task_state)
-		defer_partial_locks(run, n);
 	if (kind == MM_ANONYMOUS_PRIVATE)
 		prepare_anonymous(p, run, n);
+	if (p->has_task_state)
+		defer_locks(run, n);
 }
 
 int layout_prepare(struct layout *layout, int images, const struct plan *plan)

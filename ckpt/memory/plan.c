@@ -50,12 +50,20 @@ const struct plan_entry *plan_process(const struct plan *plan, int32_t pid)
 	return found ? *found : NULL;
 }
 
-bool plan_covers(const struct plan *plan, const struct plan_entry **range, uint64_t start, uint64_t end)
+uint64_t plan_covered_bytes(const struct plan *plan, const struct plan_entry **range, uint64_t start,
+			    uint64_t end)
 {
-	for (; *range < plan->entry + plan->n && (*range)->kind == PLAN_RANGE; ++*range)
-		if (end <= (*range)->range.end)
-			return (*range)->range.start <= start;
-	return false;
+	uint64_t bytes = 0;
+
+	for (; *range < plan->entry + plan->n && (*range)->kind == PLAN_RANGE; ++*range) {
+		const uint64_t from = (*range)->range.start > start ? (*range)->range.start : start;
+		const uint64_t to = (*range)->range.end < end ? (*range)->range.end : end;
+
+		bytes += from < to ? to - from : 0;
+		if (to == end)
+			break;
+	}
+	return bytes;
 }
 
 static int32_t index_of(const struct plan *plan, int32_t pid)

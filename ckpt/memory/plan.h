@@ -63,10 +63,12 @@ void plan_add(struct plan *plan, const struct plan_entry *entry);
 void plan_free(struct plan *plan);
 const struct plan_entry *plan_process(const struct plan *plan, int32_t pid);
 /*
- * Returns true if a range of a process contains these addresses. `*range` begins as the entry after the process, and
- * the addresses must ascend from call to call.
+ * Returns how much of a mapping lies in the ranges of its process. A mapping can span several ranges or exceed them,
+ * because registering one may merge it with its neighbours. `*range` begins as the entry after the process, and the
+ * addresses must ascend from call to call.
  */
-bool plan_covers(const struct plan *plan, const struct plan_entry **range, uint64_t start, uint64_t end);
+uint64_t plan_covered_bytes(const struct plan *plan, const struct plan_entry **range, uint64_t start,
+			    uint64_t end);
 /* Replaces the PIDs of parents and session leaders, so that following them needs no search. */
 void plan_link_processes(struct plan *plan);
 

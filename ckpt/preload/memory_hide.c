@@ -88,7 +88,7 @@ static uint64_t hide_mapping(const struct plan_entry **range, const struct procf
 {
 	const bool is_private = map->perms[3] == 'p';
 
-	if (is_private ? !plan_covers(&plan, range, map->start, map->end)
+	if (is_private ? plan_covered_bytes(&plan, range, map->start, map->end) < map->end - map->start
 		       : !is_planned_segment(makedev(map->device >> 20, map->device & 0xfffff), map->inode))
 		return flags;
 	hidden.list = grow(hidden.list, &hidden.size, hidden.n * sizeof(struct span), sizeof(struct span));

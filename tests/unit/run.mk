@@ -21,7 +21,8 @@ $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/mo
 $(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/moves/source/move_converge.c,)
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/steps.c userland/netd/host/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
-$(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc ckpt/memory/reserved.c ckpt/memory/mm_image.c \
+$(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc \
+	$(patsubst %,ckpt/memory/%.c,layout mm_image plan reserved) \
 	$(patsubst %,ckpt/task/%.c,attributes capabilities remote state state_file) \
 	ckpt/criu/criu_files.c ckpt/criu/page_counts.c ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-ljansson)
 $(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths.c ckpt/criu/terminals.c \

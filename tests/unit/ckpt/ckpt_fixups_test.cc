@@ -4,7 +4,9 @@
  * images are left untouched.
  */
 #include <cerrno>
+#include <dirent.h>
 #include <functional>
+#include <memory>
 #include <string>
 #include <sys/mman.h>
 
@@ -12,6 +14,7 @@
 
 extern "C" {
 #include "ckpt/criu/fixups.h"
+#include "ckpt/memory/layout.h"
 #include "ckpt/task/tasks.h"
 }
 
@@ -92,6 +95,60 @@ TEST_F(Reserved, Damaged)
 	mm("");
 	put(name(top, "mm", 2), image(KIND_CORE, {mapping(4 * GB, PROT_NONE, USUAL)}));
 	EXPECT_EQ(-EPROTO, ckpt_reserved_mark(top.c_str())) << "another kind of image";
+}
+
+/* ---- the pieces of a mapping ---- */
+
+class Layout : public Reserved {
+      protected:
+	static string piece(uint64_t start, uint64_t end, int prot)
+	{
+		return inner(
+			14, fields({{1, start}, {2, end}, {5, (uint64_t)prot}, {6, USUAL}, {7, 1 | 1 << 9}}));
+	}
+	/* Returns the number of mappings that are protected after the restore. */
+	size_t prepare(struct plan plan = {})
+	{
+		struct layout layout = {};
+
+		put(top + "/tasks", "");
+		EXPECT_EQ(0, layout_prepare(&layout, dirfd(dir(top).get()), &plan));
+		free(layout.list);
+		return layout.n;
+	}
+	static std::shared_ptr<DIR> dir(const string &path)
+	{
+		return {opendir(path.c_str()), closedir};
+	}
+};
+
+TEST_F(Layout, PieceLargerThanTheMemoryIsNotMadeWritable)
+{
+	for (const uint64_t size : {4096ULL, 65536 * GB}) {
+		const uint64_t end = GB + size;
+
+		mm(piece(GB - 4096, GB, PROT_WRITE) + piece(GB, end, PROT_NONE) +
+		   piece(end, end + 4096, PROT_WRITE));
+		put(name(top, "pagemap", 2),
+		    image(KIND_PAGEMAP,
+			  {fields({{1, 7}}), fields({{1, GB - 4096}, {2, 1}}), fields({{1, end}, {2, 1}})}));
+		EXPECT_EQ(size == 4096 ? 1U : 0U, prepare()) << size;
+	}
+}
+
+TEST_F(Layout, MappingIsProtectedIfAnyPartIsStreamed)
+{
+	struct plan_entry entries[3] = {{PLAN_PROCESS, {2}}, {PLAN_RANGE}, {PLAN_RANGE}};
+	const struct plan_entry *process = entries, *range = entries + 1;
+	const struct plan plan = {entries, 3, sizeof(entries), &process, 1};
+
+	entries[1].range = {GB, 2 * GB};
+	entries[2].range = {2 * GB, 3 * GB};
+	EXPECT_EQ(2 * GB, plan_covered_bytes(&plan, &range, GB, 3 * GB));
+	for (const uint64_t end : {2 * GB, 3 * GB, 4 * GB}) {
+		mm(piece(0, GB, PROT_READ) + piece(GB, end, PROT_EXEC) + piece(4 * GB, 5 * GB, PROT_READ));
+		EXPECT_EQ(1U, prepare(plan)) << end;
+	}
 }
 
 /* ---- page maps of CRIU 4.2 ---- */

@@ -23,7 +23,12 @@
 #define VM_GROWSDOWN  (1ULL << 8)
 #define VM_DONTDUMP   (1ULL << 26)
 #define VM_NOHUGEPAGE (1ULL << 30)
-#define VM_SPECIAL    (1ULL << 37 | 1ULL << 38 | 1ULL << 40) /* shadow stacks and MAP_DROPPABLE */
+#define VM_DROPPABLE  (1ULL << 40)
+#ifdef __aarch64__
+#define VM_SHADOW_STACK (1ULL << 38) /* every anonymous mapping has bit 37 if the CPU can tag memory */
+#else
+#define VM_SHADOW_STACK (1ULL << 37)
+#endif
 
 static int flags_reader = -1; /* the BPF iterator over the flags of mappings */
 static bool reads_inaccessible;
@@ -81,7 +86,7 @@ static bool allows_flags(FILE *all, struct task_vm_flags *vm, const struct procf
 {
 	while (all && vm->start < map->start && fread(vm, sizeof(*vm), 1, all) == 1)
 		;
-	return vm->start == map->start && !(vm->flags & (VM_GROWSDOWN | VM_SPECIAL)) &&
+	return vm->start == map->start && !(vm->flags & (VM_GROWSDOWN | VM_SHADOW_STACK | VM_DROPPABLE)) &&
 	       !may_replace_vdso(map, vm->flags);
 }
 
@@ -116,11 +121,13 @@ static struct ranges list_mappings(struct process *p)
 		guard_end = strcmp(map.perms, "---p") == 0 ? end : guard_end;
 		if (!is_anonymous(&map) || !allows_protection(&map))
 			continue;
-		r.is_registered = pagemap_is_registered(pagemap, map.start);
-		if (r.is_registered ||
-		    (allows_flags(flags, &vm, &map) && !is_idle_stack(pagemap, &r, vm.flags, guard_end)))
+		if ((allows_flags(flags, &vm, &map) && !is_idle_stack(pagemap, &r, vm.flags, guard_end)) ||
+		    pagemap_is_registered(pagemap, map.start))
 			add_range(&found, r);
 	}
+	/* This comes last, because a mapping that has moved meanwhile may be listed at both addresses. */
+	each_range(r, &found)
+		r->is_registered = pagemap_is_registered(pagemap, r->start);
 	return found;
 }
 
@@ -175,14 +182,18 @@ static bool join_area(struct range *r, const struct range *other)
 	return true;
 }
 
-static void keep_areas(const struct ranges *old, struct ranges *found, bool registered)
+/* A part that is given back can merge with a large reservation, which only find_run() may admit. */
+static void keep_areas(const struct process *p, struct ranges *found, bool registered)
 {
 	size_t next = 0;
 
 	each_range(r, found) {
-		const struct range *before = find_overlap(old, &next, r);
+		const struct range *before = find_overlap(&p->ranges, &next, r);
 
-		if (!r->area && r->is_registered == registered && join_area(r, before))
+		if (!before || r->area || r->is_registered != registered)
+			continue;
+		if ((registered || r->end <= before->end || !is_sparse(p->pagemap, r)) &&
+		    join_area(r, before))
 			r->unreadable = before->unreadable;
 	}
 }
@@ -249,8 +260,10 @@ static void follow_moves(const struct process *p, struct ranges *found)
 		return;
 	qsort(vanished.list, vanished.n, sizeof(struct range), by_falling_size);
 	each_range(r, found) {
-		const struct range *v = r->area || size_of(r) < LARGE_BYTES ? NULL
-									    : find_origin(&vanished, r);
+		/* Reading samples of a reservation would map huge pages of zeros, so that it looked used. */
+		const bool may_have_moved = !r->area && size_of(r) >= LARGE_BYTES &&
+					    !is_sparse(p->pagemap, r);
+		const struct range *v = may_have_moved ? find_origin(&vanished, r) : NULL;
 		const struct run alone = run_of(found, r, r);
 
 		if (!v || (v->start == r->start && v->area->ranges)) /* it has not moved */
@@ -391,9 +404,9 @@ void ranges_update(struct process *p, enum tracker_stage stage)
 	struct ranges found = list_mappings(p);
 	struct run run;
 
-	keep_areas(&p->ranges, &found, true);
+	keep_areas(p, &found, true);
 	follow_moves(p, &found);
-	keep_areas(&p->ranges, &found, false);
+	keep_areas(p, &found, false);
 	each_range(r, &found) {
 		if (!find_run(&run, p->pagemap, &found, r, sparse_budget))
 			continue;

@@ -116,11 +116,18 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 	_free_ pid_t *pids = NULL;
 	uint64_t anonymous, shared;
 
-	/* A round that a moving mapping has cut short would look as if pre-copy had converged. */
-	for (int i = 0; i < ATTEMPTS_MAX && running_round(STAGE_ATTACHES) > MISSED_MAX_BYTES; i++)
-		;
+	/*
+	 * A round that has missed a moving mapping would look as if pre-copy had converged. After a move before the
+	 * scan, no read fails, but the next scan finds far more than the round has read.
+	 */
+	for (int i = 0; i < ATTEMPTS_MAX; i++) {
+		const uint64_t missed = running_round(STAGE_ATTACHES);
+
+		round->left = collect(STAGE_FOLLOWS);
+		if (missed + excess(round->left, 2 * sender_read_bytes()) <= MISSED_MAX_BYTES)
+			break;
+	}
 	round->bytes = sender_take_bytes();
-	round->left = collect(STAGE_FOLLOWS);
 	pids = must(hooks.pids());
 	resident_bytes(pids, &anonymous, &shared);
 	round->untracked = excess(anonymous, private_bytes()) + shared_left_bytes(*pids, shared);

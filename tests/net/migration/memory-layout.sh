@@ -6,6 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/memory.sh"
 cluster_up 2
+gate_criu n1
 cluster_vip 2
 long_lease
 tmpdir
@@ -19,6 +20,7 @@ same_layout()
 	assert_eq "$(ask layout)" "$layout" "the layout after mremap()"
 }
 
+resident_mib() { on "$here" sh -c 'awk "/^RssAnon/ { print int(\$2 / 1024) }" /proc/$(pgrep split-memory)/status'; }
 in_mib() { result "$1 / 1048576 | floor"; }
 
 step "the pieces of a mapping merge again after migrations on both paths"
@@ -42,17 +44,59 @@ same_layout
 use_path auto
 memory_end
 
-for shape in realloc brk move; do
+step "the reservations of a locked program stay empty and locked on both paths"
+shapes_begin locked pieces locked
+layout=$(ask layout)
+size=$(resident_mib)
+for path in criu auto; do
+	use_path $path
+	migrate
+	assert_eq "$(ask layout)" "$layout" "the layout"
+	(($(resident_mib) < size + 64)) || fail "the program has grown from $size MB to $(resident_mib) MB"
+done
+memory_end
+
+sent_once()
+{
+	size=$(resident_mib)
+	(($(in_mib .memory_stream_bytes) < size + 16 && $(in_mib .frozen_bytes) < 16)) ||
+		fail "of $size MB, $(in_mib .memory_stream_bytes) MB were streamed, and $(in_mib .frozen_bytes) MB in the freeze"
+}
+
+for shape in realloc brk; do
 	step "a buffer of 32 MB that keeps growing is sent once: $shape"
 	shapes_begin growing $shape
 	for _ in 1 2; do
 		migrate
-		size=$(on "$here" sh -c 'awk "/^RssAnon/ { print int(\$2 / 1024) }" /proc/$(pgrep split-memory)/status')
-		(($(in_mib .memory_stream_bytes) < size + 16 && $(in_mib .frozen_bytes) < 16)) ||
-			fail "of $size MB, $(in_mib .memory_stream_bytes) MB were streamed, and $(in_mib .frozen_bytes) MB in the freeze"
+		sent_once
 	done
 	memory_end
 done
+
+step "a buffer that moves after pre-copy is not sent again"
+shapes_begin moved mremap
+on n1 touch /run/shut
+on n1 netctl migrate moved n2 -j >"$TMP/moved" &
+migration=$!
+wait_for "the end of pre-copy" 60 on n1 test -e /run/at-gate
+is_followed() { on n1 sh -c 'cat /proc/$(pgrep split-memory)/smaps' | has '^VmFlags.* uw'; }
+for _ in 1 2 3; do
+	wait_for "the tracker has found the buffer" 20 is_followed
+	ask move
+done
+on n1 rm /run/shut
+wait $migration
+here=n2 there=n1
+intact
+sent_once
+memory_end
+
+# Whether the tracker can keep up with these moves depends on the machine, so only the contents are checked.
+step "a buffer that keeps moving arrives intact"
+shapes_begin moving moving
+migrate
+migrate
+memory_end
 
 step "the first round reads each mapping's description once, also if there are more mappings than areas"
 shapes_begin stacks stacks=5000

@@ -7,8 +7,10 @@
  *   check   prints "ok", or the first mapping with wrong contents
  *   resize  makes the pieces of each mapping equal, extends it with mremap() and splits it again; prints "ok", or the
  *           mapping for which that fails
+ *   move    moves the buffer of the shape `mremap`
  *
- * The shapes are `pieces`, `code` and `stacks=N`, and `realloc`, `move` and `brk`, which keep growing.
+ * The shapes are `pieces`, `code` and `stacks=N`, and `realloc`, `mremap`, `moving` and `brk`, which keep growing.
+ * `locked` locks the shapes before it.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -42,6 +44,7 @@ static struct mapping {
 	{"read-only page", 4 * MIB, 0, PAGE, PROTECT, PROT_READ},
 	{"inaccessible middle", 4 * MIB, 2 * MIB, 3 * PAGE, PROTECT, PROT_NONE},
 	{"empty middle", 4 * MIB, 2 * MIB, PAGE, EMPTY, PROT_NONE},
+	{"large empty middle", 260 * MIB, 2 * MIB, 256 * MIB, EMPTY, PROT_NONE},
 	{"small with an empty middle", 16 * PAGE, 8 * PAGE, PAGE, EMPTY, PROT_NONE},
 	{"executable end", 4 * MIB, 3 * MIB, MIB, PROTECT, PROT_READ | PROT_EXEC},
 	{"not inherited", 4 * MIB, MIB, PAGE, ADVISE, MADV_DONTFORK, MADV_DOFORK},
@@ -58,7 +61,7 @@ static struct buffer {
 	const char *name;
 	char *at;
 	size_t size;
-} buffers[] = {{"realloc"}, {"move"}, {"brk"}, {"code"}};
+} buffers[] = {{"realloc"}, {"mremap"}, {"moving"}, {"brk"}, {"code"}};
 
 #define each_mapping(m) for (struct mapping *m = mappings; m < mappings + n_mappings; m++)
 #define each_buffer(b)	for (struct buffer *b = buffers; b < buffers + sizeof(buffers) / sizeof(*b); b++)
@@ -194,7 +197,7 @@ static void grow_buffer(struct buffer *b, size_t more, bool may_move)
 		b->at = map_alone(size, READ_WRITE);
 	else if (may_move)
 		b->at = mremap(b->at, b->size, size, MREMAP_MAYMOVE | MREMAP_FIXED,
-			       map_alone(size, PROT_NONE));
+			       b->at + size + 4 * MIB + 3 * PAGE);
 	else
 		b->at = mremap(b->at, b->size, size, 0);
 	need(b->at && b->at != MAP_FAILED, b->name);
@@ -231,6 +234,8 @@ static void make_shape(const char *shape)
 {
 	if (strcmp(shape, "pieces") == 0)
 		make_pieces();
+	if (strcmp(shape, "locked") == 0)
+		need(mlockall(MCL_CURRENT) == 0, shape);
 	if (strncmp(shape, "stacks=", 7) == 0)
 		make_stacks(atoi(shape + 7));
 	each_buffer(b)
@@ -265,6 +270,8 @@ static void serve(int client)
 
 	if (read(client, line, sizeof(line) - 1) <= 0)
 		exit(0);
+	each_buffer(b) if (strncmp(line, "move", 4) == 0 && strcmp(b->name, "mremap") == 0)
+		grow_buffer(b, 0, true);
 	if (strncmp(line, "layout", 6) == 0)
 		print_layout(client);
 	else
@@ -288,6 +295,6 @@ int main(int argc, char **argv)
 		if (poll(&client, 1, 1) > 0)
 			serve(client.fd);
 		each_buffer(b) if (b->size && strcmp(b->name, "code") != 0)
-			grow_buffer(b, PAGE, step % MOVE_STEPS == 0);
+			grow_buffer(b, PAGE, strcmp(b->name, "moving") == 0 && step % MOVE_STEPS == 0);
 	}
 }

@@ -11,7 +11,7 @@ long_lease
 tmpdir
 upgrade n1
 
-program_begin mixed "$TEST_O/bin/split-memory" pieces realloc move
+program_begin mixed "$TEST_O/bin/split-memory" pieces realloc moving
 layout=$(ask layout)
 for _ in 1 2 3 4; do
 	migrate

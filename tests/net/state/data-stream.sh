@@ -19,7 +19,7 @@ step "the ranges and names that change are known, so the freeze reads nothing"
 for place in $PLACES; do
 	migrate_tracked "$place" ranges
 	result '.data_compared_bytes == 0 and .data_examined == 0'
-	result '.bytes < 20000000' # the renamed file of 8 MB is sent once
+	assert [ "$followed" -lt 8000000 ] # the renamed file of 8 MB is not sent again
 done
 
 step "files with shared mappings are compared where their writes cannot be tracked"

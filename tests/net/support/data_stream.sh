@@ -35,6 +35,7 @@ apps=0
 printed() { on n1 netctl logs "$app" | has "$1"; }
 # worker NODE: print the PID of the node's end of the stream.
 worker() { on "$1" pgrep -n -x ssi-data; }
+read_by_sender() { on n1 sed -n 's/^rchar: //p' "/proc/$(worker n1)/io"; }
 # result JQ-CONDITION: the result of the last migration must meet the condition.
 result() { jq -e ".[0] | $1" "$TMP/result" >/dev/null || fail "not $1: $(cat "$TMP/result")"; }
 
@@ -68,15 +69,18 @@ finish_changing()
 	stop "$app"
 }
 
-# migrate_tracked PLACE KIND: the freeze begins only when the sender has followed the last change.
+# migrate_tracked PLACE KIND: the freeze begins only when the sender has followed the last change. Sets $followed to the
+# bytes that the sender has read for the changes.
 migrate_tracked()
 {
 	begin_changing "$@"
+	followed=$(read_by_sender)
 	change
 	for mark in 1 2; do # the second mark is sent by a pass that began after all changes
 		on n1 mkdir "$D/mark$mark"
 		wait_for "the sender" 30 on n2 test -e "$D.netssi/copy/mark$mark"
 	done
+	followed=$(($(read_by_sender) - followed))
 	finish_changing
 }
 

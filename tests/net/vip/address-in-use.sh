@@ -40,7 +40,20 @@ for i in 1 2 3; do
 	on n$i netctl vip add $VIP/24
 done
 wait_for "an answer" 5 answers
+
+connected() { on n2 ss -Htn state established src $VIP:6379 | has 6379; }
+if full; then
+	step "vip del keeps the connections of a node that also has the address as its own"
+	on client redis-cli -h $VIP blpop queue 0 </dev/null >/dev/null 2>&1 &
+	wait_for "a client is connected" 10 connected
+	on n2 ip addr add $VIP/32 dev eth0
+fi
 on n1 netctl vip del $VIP
+if full; then
+	wait_get n2 vips length 0
+	connected || fail "the connection was reset"
+	on n2 ip addr del $VIP/32 dev eth0
+fi
 
 step "addresses of gateways, nodes (even failed ones), the network and broadcast are rejected"
 on n2 ip route add 192.0.2.0/24 via 10.77.0.99

@@ -97,12 +97,16 @@ static bool is_listener(void *arg, const struct sockdiag_sock *s)
 
 /*
  * No packet would ever end an idle connection, and no node could restore it. Listeners and UDP sockets stay,
- * because they work again if the VIP returns.
+ * because they work again if the VIP returns. So do all sockets if an administrator or another program has
+ * given this node the same address.
  */
 void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr)
 {
-	int n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, NULL);
+	int n;
 
+	if (rtnl_addr_exists(dp->rtnl, addr) > 0)
+		return;
+	n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, NULL);
 	if (n < 0)
 		log_err("cannot end the connections on the deleted VIP %s: %s", ipaddr_text(addr),
 			strerror(-n));

@@ -21,14 +21,16 @@ static bool is_terminal_or_device(const struct stat *st)
 	return S_ISCHR(st->st_mode) && major(st->st_rdev) != MEMORY_DEVICES;
 }
 
-/* CRIU treats these as open files. A socket has a path only in such a descriptor. */
+/*
+ * CRIU treats these as open files. A socket has a path only in such a descriptor, or if the program reused the
+ * number of a file while it was being examined.
+ */
 static bool is_unusable_path(const struct ckpt_fd *f)
 {
 	int flags;
 
-	if (S_ISSOCK(f->st.st_mode))
-		return *f->link == '/';
-	if (!S_ISFIFO(f->st.st_mode) && !is_terminal_or_device(&f->st) && strncmp(f->link, "/memfd:", 7) != 0)
+	if (!(S_ISSOCK(f->st.st_mode) && *f->link == '/') && !S_ISFIFO(f->st.st_mode) &&
+	    !is_terminal_or_device(&f->st) && strncmp(f->link, "/memfd:", 7) != 0)
 		return false;
 	flags = fds_info(f, "flags: %o");
 	return flags > 0 && flags & O_PATH;

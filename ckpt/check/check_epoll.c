@@ -52,6 +52,13 @@ static int by_number(const void *a, const void *b)
 	return *(const int *)a - *(const int *)b;
 }
 
+static int by_number_and_inode(const void *a, const void *b)
+{
+	const struct entry *x = a, *y = b;
+
+	return by_number(&x->slot.tfd, &y->slot.tfd) ?: by_inode(&x->inode, &y->inode);
+}
+
 /* Returns the number of entries. The caller frees the list. */
 static size_t read_entries(const struct ckpt_fd *f, struct entry **list)
 {
@@ -78,13 +85,24 @@ static bool differs(pid_t pid, int fd, const struct entry *e)
 	return syscall(SYS_kcmp, pid, pid, KCMP_EPOLL_TFD, fd, &e->slot) > 0;
 }
 
-static bool is_open(pid_t pid, const struct open_files *open, const struct entry *e)
+/* Returns true for a socket that is open, and for another file that still has the entry's number. */
+static bool is_in_place(pid_t pid, const struct open_files *open, const struct entry *e)
 {
 	const int number = (int)e->slot.tfd;
 
 	if (open->sockets && bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), by_inode))
 		return true;
-	if (bsearch(&number, open->other, open->others, sizeof(int), by_number) && !differs(pid, number, e))
+	return bsearch(&number, open->other, open->others, sizeof(int), by_number) &&
+	       !differs(pid, number, e);
+}
+
+/*
+ * The entry's own number may be newer than the list, because all eventfds and timerfds have one inode. The search is
+ * slow, because the kernel walks the whole instance for each comparison and blocks it meanwhile.
+ */
+static bool is_open(pid_t pid, const struct open_files *open, const struct entry *e)
+{
+	if (syscall(SYS_kcmp, pid, pid, KCMP_EPOLL_TFD, e->slot.tfd, &e->slot) == 0)
 		return true;
 	for (size_t i = 0; i < open->others; i++)
 		if (!differs(pid, open->other[i], e))
@@ -92,22 +110,20 @@ static bool is_open(pid_t pid, const struct open_files *open, const struct entry
 	return false;
 }
 
-/* Keeps the entries whose files the process lacks, and returns their number. */
-static size_t keep_missing(pid_t pid, struct entry *list, size_t n)
+/* Lists the process's files in `open`. Keeps the entries that are not in place, sorted, and returns their number. */
+static size_t keep_displaced(pid_t pid, struct open_files *open, struct entry *list, size_t n)
 {
-	struct open_files open = {0};
-	size_t missing = 0;
+	size_t kept = 0;
 
-	if (open_sockets_and_files(pid, add_open_file, &open) < 0 || !open.others)
-		n = 0;
-	if (open.sockets)
-		qsort(open.socket, open.sockets, sizeof(ino_t), by_inode);
+	if (open_sockets_and_files(pid, add_open_file, open) < 0 || !open->others)
+		return 0;
+	if (open->sockets)
+		qsort(open->socket, open->sockets, sizeof(ino_t), by_inode);
 	for (size_t i = 0; i < n; i++)
-		if (!is_open(pid, &open, &list[i]))
-			list[missing++] = list[i];
-	free(open.socket);
-	free(open.other);
-	return missing;
+		if (!is_in_place(pid, open, &list[i]))
+			list[kept++] = list[i];
+	qsort(list, kept, sizeof(*list), by_number_and_inode);
+	return kept;
 }
 
 static bool is_inherited(const struct ckpt_fd *f)
@@ -130,13 +146,16 @@ static void refuse_entry(struct check *c, const struct ckpt_fd *f, const struct 
 void check_epoll(struct check *c, const struct ckpt_fd *f)
 {
 	_free_ struct entry *before = NULL, *after = NULL;
+	struct open_files open = {0};
 	size_t n = is_inherited(f) ? 0 : read_entries(f, &before);
-	size_t missing = n ? keep_missing(f->pid, before, n) : 0;
+	size_t displaced = n ? keep_displaced(f->pid, &open, before, n) : 0;
 
-	for (n = missing ? read_entries(f, &after) : 0; n--;)
-		for (size_t i = 0; i < missing; i++)
-			if (before[i].slot.tfd == after[n].slot.tfd && before[i].inode == after[n].inode) {
-				refuse_entry(c, f, &after[n]);
-				return;
-			}
+	for (n = displaced ? read_entries(f, &after) : 0; n--;)
+		if (bsearch(&after[n], before, displaced, sizeof(*before), by_number_and_inode) &&
+		    !is_open(f->pid, &open, &after[n])) {
+			refuse_entry(c, f, &after[n]);
+			break;
+		}
+	free(open.socket);
+	free(open.other);
 }

@@ -37,12 +37,13 @@ void check_services(json_t *files, const pid_t *pids);
 void check_reopening(struct check *c);
 
 /*
- * needs_kernel.c. Both add to a ckpt_files() list. needs_path() returns the new entry, for which the target
+ * needs_kernel.c. All add to a ckpt_files() list. needs_path() returns the new entry, for which the target
  * refuses with `reason` and `remedy` if `path` does not exist.
  */
 void needs_kernel(json_t *list, const pid_t *pids);
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy);
 void needs_limit(json_t *list, const char *sysctl, long least, long granted);
+void needs_interface(json_t *list, const char *name);
 
 /* needs_network.c */
 void needs_network(json_t *list, const pid_t *pids);

@@ -92,7 +92,7 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
 
 	if (!fs->addresses || image_root.file || runfiles_place(path) || files_is_log(path) ||
-	    check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
+	    files_is_virtual(path) || check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
 	for (size_t i = 0; path[i] && i < PATH_MAX - 1; i++)
 		snprintf(hex + 2 * i, 3, "%02hhx", path[i]);
@@ -378,7 +378,7 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, i
  * target must therefore share. That does not apply to program files, which netd sends, or to the lower layers of
  * an overlay, which CRIU copies.
  */
-static void need_link_dir(struct files *fs, const char *link, const char *name)
+static void need_link_dir(struct files *fs, const char *link, const char *name, dev_t device)
 {
 	static char *const programs[] = {"/usr", "/lib", "/opt", NULL};
 	char dir[PATH_MAX];
@@ -390,6 +390,8 @@ static void need_link_dir(struct files *fs, const char *link, const char *name)
 	if (image_root.file || files_is_virtual(name) || check_in_data_dirs(programs, name) ||
 	    check_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
 	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_inside(fs->pid, dir, &st) < 0)
+		return;
+	if (st.st_dev != device) /* a kernel object, such as the ring "/[aio]", only appears to be there */
 		return;
 	need = needs_path(
 		fs->list, dir,
@@ -403,7 +405,7 @@ static void need_link_dir(struct files *fs, const char *link, const char *name)
 static void add_deleted(struct files *fs, const char *link, const char *name, const struct stat *st)
 {
 	if (st->st_nlink)
-		need_link_dir(fs, link, name);
+		need_link_dir(fs, link, name, st->st_dev);
 	else if (st->st_mode & S_IXUSR &&
 		 (strncmp(name, "/memfd:", 7) == 0 || strcmp(name, "/dev/zero") == 0))
 		json_object_set_new(fs->list, "!vm.memfd_noexec", json_pack("{si}", "most", 0));

@@ -29,7 +29,7 @@
 
 struct kernel_needs {
 	json_t *list;
-	long mappings, fds, watches, inotifies, fanotifies, ports, pid, huge_kib;
+	long mappings, fds, watches, epoll_entries, inotifies, fanotifies, ports, pid, huge_kib;
 };
 
 json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy)
@@ -75,17 +75,23 @@ static void add_virtual_file(json_t *list, const char *link)
 			   "make the program close it, or choose a node with the same devices and modules");
 }
 
-static void add_interface(json_t *list, int fd)
+void needs_interface(json_t *list, const char *name)
 {
-	char name[IFNAMSIZ] = "", path[64];
-	socklen_t len = sizeof(name);
+	char path[64];
 
-	if (getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 || !*name)
-		return;
 	snprintf(path, sizeof(path), "/sys/class/net/%s", name);
 	needs_path(list, path,
 		   "a socket is bound to this interface (SO_BINDTODEVICE), which the target node lacks",
 		   "give the interface the same name on both nodes");
+}
+
+static void add_interface(json_t *list, int fd)
+{
+	char name[IFNAMSIZ] = "";
+	socklen_t len = sizeof(name);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) == 0 && *name)
+		needs_interface(list, name);
 }
 
 /* Returns "tcp" or "udp" if the restore can find the socket's port taken, else NULL. Connections share any port. */
@@ -156,6 +162,8 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	k->fanotifies += strcmp(f->link, "anon_inode:[fanotify]") == 0;
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
 		k->watches += count_lines(f->pid, info, "inotify wd:");
+	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
+		k->epoll_entries += count_lines(f->pid, info, "tfd:");
 	else if (S_ISSOCK(f->st.st_mode) &&
 		 (!open_socket_is_plain(&f->socket) || f->socket.state == TCP_CLOSE))
 		add_socket(k, f);
@@ -208,4 +216,5 @@ void needs_kernel(json_t *list, const pid_t *pids)
 	needs_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
 	needs_limit(list, "fs.inotify.max_user_instances", k.inotifies, 0);
 	needs_limit(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
+	needs_limit(list, "fs.epoll.max_user_watches", k.epoll_entries, 0);
 }

@@ -25,6 +25,7 @@ struct network_needs {
 	size_t n_connected, size;
 	long datagrams, unaccepted; /* the longest queues of UNIX sockets */
 	int routes;
+	unsigned int interface; /* the index of the one that was listed last */
 };
 
 static const char *address_text(const struct in6_addr *address, char text[INET6_ADDRSTRLEN])
@@ -141,22 +142,35 @@ static struct in6_addr diag_address(const struct inet_diag_msg *m, const __be32 
 	return (struct in6_addr){.s6_addr32 = {words[0], words[1], words[2], words[3]}};
 }
 
-static int add_route(const struct nlmsghdr *nlh, void *arg)
+static void add_route(struct network_needs *n, const struct inet_diag_msg *m)
 {
-	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 	const struct in6_addr from = diag_address(m, m->id.idiag_src), to = diag_address(m, m->id.idiag_dst);
 	char key[1 + INET6_ADDRSTRLEN] = "*", text[INET6_ADDRSTRLEN];
-	struct network_needs *n = arg;
 
-	/* A socket that is bound to an interface needs no route. */
-	if (n->routes == ROUTES_MAX || m->id.idiag_if || !address_is_specific(&to) ||
-	    !bsearch(&(ino_t){m->idiag_inode}, n->connected, n->n_connected, sizeof(ino_t), by_inode))
-		return MNL_CB_OK;
+	if (n->routes == ROUTES_MAX || !address_is_specific(&to))
+		return;
 	address_text(&to, key + 1);
 	if (!json_object_get(n->list, key)) {
 		json_object_set_new(n->list, key,
 				    json_pack("{ss ss}", "kind", "route", "from", address_text(&from, text)));
 		n->routes++;
+	}
+}
+
+/* A socket that is bound to an interface needs that interface instead of a route. */
+static int add_connection(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	struct network_needs *n = arg;
+	char name[IF_NAMESIZE];
+
+	if (!bsearch(&(ino_t){m->idiag_inode}, n->connected, n->n_connected, sizeof(ino_t), by_inode))
+		return MNL_CB_OK;
+	if (!m->id.idiag_if) {
+		add_route(n, m);
+	} else if (m->id.idiag_if != n->interface && if_indextoname(m->id.idiag_if, name)) {
+		needs_interface(n->list, name);
+		n->interface = m->id.idiag_if;
 	}
 	return MNL_CB_OK;
 }
@@ -172,8 +186,8 @@ void needs_network(json_t *list, const pid_t *pids)
 	needs_limit(list, "net.core.somaxconn", n.unaccepted - 1, 0);
 	if (n.n_connected) {
 		qsort(n.connected, n.n_connected, sizeof(ino_t), by_inode);
-		diag_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false, add_route, &n);
-		diag_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_route, &n);
+		diag_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false, add_connection, &n);
+		diag_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_connection, &n);
 	}
 	free(n.connected);
 }

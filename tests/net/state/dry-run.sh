@@ -9,7 +9,7 @@ cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
-cp "$TEST_TOP/tests/net/support/obstacles.py" "$NETDIR/share/"
+cp "$TEST_TOP"/tests/net/support/{obstacles,aio}.py "$NETDIR/share/"
 
 # ---- The nodes' part of a case: before_CASE precedes the start, after_CASE follows it, and remedy_CASE ends it.
 
@@ -75,6 +75,8 @@ before_marked-missing() { on n1 touch /run/marked; }
 remedy_marked-missing() { on n2 touch /run/marked; }
 before_many-instances() { lower_sysctl fs/inotify/max_user_instances 10; }
 remedy_many-instances() { on n2 umount /proc/sys/fs/inotify/max_user_instances; }
+before_many-entries() { lower_sysctl fs/epoll/max_user_watches 10; }
+remedy_many-entries() { on n2 umount /proc/sys/fs/epoll/max_user_watches; }
 before_mapped-link() { on n1 sh -c 'mkdir /run/mapped; cd /run/mapped; echo content >first; ln first second'; }
 remedy_mapped-link() { on n1 rm /run/mapped/second; }
 before_other-mode()
@@ -167,6 +169,8 @@ before_ping-socket()
 	on n2 sysctl -qw net.ipv4.ping_group_range='1 0'
 }
 remedy_ping-socket() { on n2 sysctl -qw net.ipv4.ping_group_range='0 0'; }
+before_bound-connection() { only_on_n1 && on n1 ip link set lab0 up; }
+remedy_bound-connection() { add_interface n2 && on n2 ip link set lab0 up; }
 before_packet-interface() { only_on_n1; }
 before_deleted-interface() { only_on_n1; }
 after_deleted-interface() { on n1 ip link del lab0; }

@@ -466,6 +466,12 @@ def epoll_elsewhere():
     yield from idle(lambda: reap(holder))
 
 
+def many_entries():
+    poll = select.epoll()
+    [poll.register(os.eventfd(0), select.EPOLLIN) for _ in range(20)]
+    yield from idle()
+
+
 def path_files():
     os.symlink("nowhere", "/share/link")
     files = [os.open(path, os.O_PATH | os.O_NOFOLLOW) for path in ("/share/link", "/etc/passwd", "/dev/null", "/proc/self")]
@@ -684,6 +690,20 @@ def received_file():
     with socket.socket(socket.AF_UNIX) as s:
         s.connect("/run/sender")
         return closing(*socket.recv_fds(s, 1, 1)[1])
+
+
+def aio_ring():
+    """The ring looks like a deleted file with a link in the root directory, whose inode differs between nodes."""
+    import aio
+    aio.setup()
+    os.chroot("/usr")
+    return idle()
+
+
+def shared_binary_name():
+    fd = create(b"/dev/shm/\xfe")
+    os.write(fd, b"content")
+    return unchanged(lambda: os.pread(fd, 7, 0))
 
 
 def deleted_link():
@@ -1023,6 +1043,16 @@ def bound_interface():
     s = socket.socket(type=socket.SOCK_DGRAM)
     s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lab0")
     yield from idle()
+
+
+def bound_connection():
+    s = socket.socket()
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lab0")
+    s.bind((VIP, 0))
+    s.setsockopt(socket.SOL_TCP, 19, 1)  # TCP_REPAIR connects without a handshake, and lab0 leads nowhere
+    s.connect(("10.77.0.250", 7303))
+    s.setsockopt(socket.SOL_TCP, 19, -1)
+    return keep_names(s)
 
 
 def taken_port():

@@ -19,8 +19,10 @@ static int open_image(int dir, const char *name, uint32_t kind, unsigned char **
 	size_t size = 0;
 	int err = criu_image_load(dir, name, data, &size);
 
+	if (err)
+		return err;
 	*out = (struct rpc_reader){*data, *data + size};
-	return err ?: criu_image_begin(out, kind);
+	return criu_image_begin(out, kind);
 }
 
 int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg)

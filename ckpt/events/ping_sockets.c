@@ -57,8 +57,8 @@ static bool is_bound_ping_socket(void *arg, struct rpc_reader entry)
 }
 
 /* The field `address` occurs once for each 32-bit word. */
-static int call_with_address(int (*call)(int, const struct sockaddr *, socklen_t), int fd,
-			     struct rpc_reader sock, enum inet_field address, enum inet_field port)
+static int call_with_address(typeof(bind) *call, int fd, struct rpc_reader sock, enum inet_field address,
+			     enum inet_field port)
 {
 	struct sockaddr_in6 six = {.sin6_family = AF_INET6,
 				   .sin6_port = htons((uint16_t)criu_field(sock, port).value)};

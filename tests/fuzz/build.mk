@@ -33,7 +33,8 @@ $(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dir
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
-$(call fuzzer,rules,userland/lib/proto/app_rules.c,-ljansson)
+$(call fuzzer,rules,userland/lib/proto/app_rules.c userland/netd/moves/check/move_probes.c \
+	userland/lib/kernel/net/node_address.c,-ljansson)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/memory/plan.c \
 	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
@@ -48,6 +49,7 @@ $(call fuzzer,capabilities,$(patsubst %,ckpt/task/%.c,attributes capabilities re
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/running_fds.c \
+	ckpt/events/ping_sockets.c ckpt/criu/criu_fds.c \
 	userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c \

@@ -8,7 +8,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/data.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
-: "${SEED:=$RANDOM}" "${MOVES:=$(by_size 4 200 2000)}"
+: "${SEED:=$RANDOM}" "${MOVES:=$(by_size 3 200 2000)}"
 cluster_up 2
 for node in n1 n2; do # with /run/fail, a restore fails at its last step
 	gate_criu $node "$IN_DUMP" '[ ! -e /run/fail ] || [ -z "$SSI_EVENTS_LOAD" ] || ln -s "planted failure" "$SSI_EVENTS_LOAD/plugin-failure"'
@@ -58,16 +58,18 @@ restart()
 	on "$here" netctl restart "/var/tmp/$app" >/dev/null
 }
 
-# run_load MIB STEPS: the first steps are one of each kind.
+# run_load MIB MOVES: only migrations and rollbacks count as moves. The first steps are one of each kind.
 run_load()
 {
-	local kinds=(migrate migrate roll_back restart checkpoint migrate migrate roll_back migrate migrate) i
+	local kinds=(migrate roll_back restart migrate checkpoint migrate migrate roll_back migrate migrate) i kind moves=0
 	app=load$1 mib=$1 here=n1 there=n2 verified=0 D=/mnt/ext4/load$1
 	on n1 mkdir "$D"
 	on n1 ssi-run --detach --name "$app" --data "$D" aio-load "$D/table" "$SEED" "$mib"
 	wait_for "the program" 60 printed ready
-	for ((i = 0; i < $2; i++)); do
-		"${kinds[i < 5 ? i : RANDOM % ${#kinds[@]}]}" $((i + 1))
+	for ((i = 0; moves < $2; i++)); do
+		kind=${kinds[i < 5 ? i : RANDOM % ${#kinds[@]}]}
+		$kind $((i + 1))
+		[[ $kind = restart || $kind = checkpoint ]] || moves=$((moves + 1))
 		verify
 	done
 	tail -n 1 "$TMP/log"
@@ -75,7 +77,7 @@ run_load()
 }
 
 RANDOM=$SEED
-step "seed $SEED: $MOVES steps with the memory stream"
+step "seed $SEED: $MOVES moves with the memory stream"
 run_load 64 "$MOVES"
 full || exit 0
 

@@ -133,6 +133,21 @@ int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
+void aio_use_counter(unsigned int)
+{
+}
+int aio_await_idle(pid_t, char[CKPT_ERROR_MAX])
+{
+	return step("AIO requests");
+}
+int data_links_save(const char *, char *const *, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+int data_links_restore(const char *, char *const *, char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
 void tracker_prepare_criu(unsigned int)
 {
 }
@@ -336,10 +351,10 @@ class Order : public ::testing::Test {
 
 TEST_F(Order, DumpSteps)
 {
-	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "tracker: frozen",
-		"block loopback", "frozen", "the IPC namespace is empty", "files", "who was called",
-		"the plan", CRIU_WRITTEN, "tracker: dumped", "directories", "their names", "shared memory",
-		"the last pages", "word: held"},
+	expect({"CRIU starts", CRIU_SET_UP, "word: ready", CRIU_ALL_STOPPED, "AIO requests",
+		"tracker: frozen", "block loopback", "frozen", "the IPC namespace is empty", "files",
+		"who was called", "the plan", CRIU_WRITTEN, "tracker: dumped", "directories", "their names",
+		"shared memory", "the last pages", "word: held"},
 	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
 }
 

@@ -134,6 +134,7 @@ static int put_node(struct dir *d, struct node *n)
 	if (fd < 0)
 		return send_fail(d, path, fd);
 	if (n->type == S_IFREG) {
+		n->stored = min(f.size, (uint64_t)st.st_blocks * S_BLKSIZE);
 		changes_check_size(d, n, f.size);
 		mappings_begin_tracking(d, n, fd);
 	}

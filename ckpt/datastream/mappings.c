@@ -143,7 +143,7 @@ uint64_t mappings_suspected_bytes(struct dir *d)
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
 			if (changes_unseen(m, link_owner(l, struct node, by_inode)))
-				bytes += link_owner(l, struct node, by_inode)->size;
+				bytes += link_owner(l, struct node, by_inode)->stored;
 	return bytes;
 }
 

@@ -152,7 +152,7 @@ static uint64_t suspected_bytes(const struct dir *d)
 	uint64_t bytes = 0;
 
 	TAILQ_FOREACH(n, &d->tree.queue[QUEUE_CONTENT], queue[QUEUE_CONTENT]) {
-		bytes += n->pending.all && n->ctime_ns ? n->size : 0;
+		bytes += n->pending.all && n->ctime_ns ? n->stored : 0;
 	}
 	return bytes;
 }

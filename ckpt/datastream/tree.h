@@ -69,6 +69,7 @@ struct node {
 	uint8_t age_s;		  /* of `ctime_ns` when the pass that read it began */
 	int64_t ctime_ns;
 	uint64_t size;	   /* of the target's copy */
+	uint64_t stored;   /* `size` without the holes, which a comparison skips */
 	uint64_t expected; /* the bytes that the pending changes will probably take */
 	struct pending pending;
 };

@@ -123,14 +123,14 @@ result '.data_examined > 0'
 
 step "... and compares a recent file whose ctime is unchanged, because a slow write may have ended meanwhile"
 app=slow D=/mnt/ext4/slow
-on n1 sh -c "mkdir $D; head -c 4M /dev/urandom >$D/file"
+on n1 sh -c "mkdir $D; head -c 4M /dev/urandom >$D/file; truncate -s 64M $D/file"
 on n1 ssi-run --detach --name slow --data $D python3 -uc 'import ctypes, time
 print("ready")
 while time.sleep(0.001) or ctypes.CDLL(None).syscall(426, -1, 0, 0, 0, 0, 0): pass'
 wait_for "the program" 60 printed ready
 sleep 1.1 # a younger timestamp is never trusted
 on n1 netctl migrate slow n2 -j >"$TMP/result"
-result ".data_compared_bytes == $((4 << 20))"
+result ".data_compared_bytes | . >= $((4 << 20)) and . < $((5 << 20))" # without the hole
 stop slow
 
 step "--dry-run names the cause of a comparison, and includes it in the estimate"

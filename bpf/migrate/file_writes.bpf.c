@@ -329,7 +329,8 @@ static __always_inline __u32 pid_for_reader(const struct file_writes_state *s, s
 		struct upid *seen = (void *)pid + bpf_core_field_offset(struct pid, numbers) +
 				    i * bpf_core_type_size(struct upid);
 
-		barrier_var(level); /* Linux 6.1 cannot verify the loop if the compiler joins its two limits */
+		/* Linux 6.1 cannot verify the loop if the compiler joins its two limits. */
+		barrier_var(level);
 		if (BPF_CORE_READ(seen, ns, ns.inum) == s->reader)
 			return BPF_CORE_READ(seen, nr);
 	}

@@ -32,7 +32,7 @@ assert [ "$size" -lt 400 ]
 cluster_up 1
 share=$NETDIR/share
 mkdir "$share/image"
-cp -l "$IMAGE"/{vmlinuz,initrd.img,root.squashfs} "$share/image"
+cp "$IMAGE"/{vmlinuz,initrd.img,root.squashfs} "$share/image"
 on n1 unsquashfs -l /share/image/root.squashfs >"$TMP/files"
 assert grep /ssi_core.ko "$TMP/files"
 assert_fails 1 grep -E '/usr/bin/gcc$|/mok\.key$|/etc/netssi/key$|/tmp/netboot' "$TMP/files"

@@ -53,9 +53,9 @@ static bool clock_has_exited(const struct check *c, int clock)
 {
 	char path[64];
 
-	if (clock >= 0 || !~(clock >> 3))
+	if (clock >= 0 || !(~clock >> 3))
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/root/proc/%d", *c->pids, ~(clock >> 3));
+	snprintf(path, sizeof(path), "/proc/%d/root/proc/%d", *c->pids, ~clock >> 3);
 	return access(path, F_OK) < 0;
 }
 

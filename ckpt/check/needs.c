@@ -94,8 +94,8 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 	if (!fs->addresses || image_root.file || runfiles_place(path) || files_is_log(path) ||
 	    files_is_virtual(path) || check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
-	for (size_t i = 0; path[i] && i < PATH_MAX - 1; i++)
-		snprintf(hex + 2 * i, 3, "%02hhx", path[i]);
+	for (size_t i = 0; i < PATH_MAX - 1 && path[i]; i++)
+		snprintf(hex + 2 * i, 3, "%02x", (unsigned char)path[i]);
 	snprintf(key, sizeof(key), "*%s", shown);
 	fs->bytes += strlen(key) + strlen(hex) + FILE_BYTES;
 	json_object_set_new(fs->list, key, json_pack("{ss ss}", "kind", "name", "hex", hex));

@@ -78,11 +78,13 @@ static bool is_ping_socket(int fd)
 static void present_ping_as_udp(int fd, int *protocol)
 {
 	struct stat st;
+	uint32_t inode;
 
 	if ((*protocol != IPPROTO_ICMP && *protocol != IPPROTO_ICMPV6) || !is_ping_socket(fd) ||
 	    fstat(fd, &st) < 0)
 		return;
-	tracee_save(PING_SOCKETS_FILE, &(uint32_t){(uint32_t)st.st_ino}, sizeof(uint32_t));
+	inode = (uint32_t)st.st_ino;
+	tracee_save(PING_SOCKETS_FILE, &inode, sizeof(inode));
 	*protocol = IPPROTO_UDP;
 }
 

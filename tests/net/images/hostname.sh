@@ -11,8 +11,8 @@ name_is() { [ "$(on n1 netctl enter app hostname </dev/null 2>&1)" = "$1" ]; }
 starts() { [ "$(on n1 netctl logs app | grep -c '^started on broker$')" = "$1" ]; }
 
 assert_fails 125 on n1 ssi-run --hostname 'two words' true
-on n1 ssi-run --detach --name app --hostname broker --health '! rm /run/unhealthy' --health-interval 100ms --health-failures 1 \
-	sh -c 'echo started on $(hostname); exec sleep 1d'
+on n1 ssi-run --detach --name app --hostname broker --health '! test -e /run/unhealthy' --health-interval 100ms --health-failures 1 \
+	sh -c 'rm -f /run/unhealthy; echo started on $(hostname); exec sleep 1d'
 wait_get n1 "apps app" '.[0].health' ok
 on n1 netctl migrate app n2
 assert name_is broker

@@ -120,7 +120,8 @@ migrate app n2
 assert_eq "$(noted 'no longer reach the server on n3')" /run/moved/socket
 
 step "a restart after failed health checks keeps the home node"
-on n1 ssi-run --detach --name sick --health '! rm /share/sick' --health-interval 1 --health-failures 1 sleep 1000
+on n1 ssi-run --detach --name sick --health '! test -e /share/sick' --health-interval 1 --health-failures 1 \
+	sh -c 'rm -f /share/sick; exec sleep 1000'
 migrate sick n2
 wait_get n1 "apps sick" '.[0] | "\(.node) \(.state)"' "n2 running"
 touch "$NETDIR/share/sick"

@@ -55,6 +55,10 @@ on n1 netctl migrate redis-server n2 --dry-run | tee "$TMP/dry-run"
 ! grep -q note "$TMP/dry-run" || fail "a note between nodes of one release"
 go n2
 assert_empty outdated
+on n2 ssi-run --detach --name newer sleep 1d
+on n2 netctl apps newer --outdated # the node's last scan does not have this application
+on n2 netctl signal newer KILL
+wait_get n2 apps length 1
 assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files sent unnecessarily"
 
 full || exit 0

@@ -40,6 +40,7 @@ struct look {
 	uv_work_t work;
 	struct netd *netd;
 	struct peer_call *calls[CALLS_MAX];
+	bool needs_next_scan[CALLS_MAX]; /* the call came after an application that this scan lacks */
 	size_t n;
 	json_t *apps; /* {name: [file]} */
 };
@@ -101,6 +102,23 @@ static void scan_worker(uv_work_t *work)
 	json_object_foreach(l->apps, app, names) scan_app(app, names);
 }
 
+/* Returns false if an application has started on this node, or migrated to it, since `scanned` was listed. */
+static bool has_all_local_apps(struct netd *n, json_t *scanned)
+{
+	const struct kddm_object *obj;
+	struct app_value v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		object_read(obj, &v, sizeof(v));
+		if (v.node == member_self(n->member) && !json_object_getn(scanned, obj->key, obj->key_len))
+			return false;
+	}
+	return true;
+}
+
+static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer_call *call);
+
 static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
@@ -109,8 +127,12 @@ static void on_scan_done(uv_work_t *work, int status)
 	known.apps = json_incref(l->apps);
 	known.at_ms = uv_now(l->netd->loop);
 	current_scan = NULL;
-	for (size_t i = 0; i < l->n; i++)
-		peer_call_answer(l->calls[i], json_incref(l->apps));
+	for (size_t i = 0; i < l->n; i++) {
+		if (l->needs_next_scan[i])
+			peer_outdated(l->netd, 0, NULL, l->calls[i]);
+		else
+			peer_call_answer(l->calls[i], json_incref(l->apps));
+	}
 	json_decref(l->apps);
 	free(l);
 }
@@ -123,11 +145,12 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	struct app_value v;
 	struct look *l;
 
-	if (is_known) {
+	if (is_known && has_all_local_apps(n, known.apps)) {
 		peer_call_answer(call, json_incref(known.apps));
 		return;
 	}
 	if (current_scan && current_scan->n < CALLS_MAX) {
+		current_scan->needs_next_scan[current_scan->n] = !has_all_local_apps(n, current_scan->apps);
 		current_scan->calls[current_scan->n++] = call;
 		return;
 	}

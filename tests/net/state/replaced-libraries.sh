@@ -62,6 +62,27 @@ wait_get n2 apps length 1
 assert_eq "$(on n2 sh -c 'ls /var/lib/netssi-files 2>/dev/null | wc -l')" 0 "files sent unnecessarily"
 
 full || exit 0
+step "a request that arrives during a scan also finds an application that has started meanwhile"
+on n1 sh -c 'cp /usr/bin/sleep /usr/bin/held; ssi-run --detach --name older /usr/bin/held 1d'
+on n1 python3 -uc 'import ctypes, os, signal
+libc = ctypes.CDLL(None)
+FAN_CLASS_CONTENT, FAN_MARK_ADD, FAN_OPEN_PERM, AT_FDCWD = 4, 1, 0x10000, -100
+events = libc.fanotify_init(FAN_CLASS_CONTENT, os.O_RDONLY)
+assert libc.fanotify_mark(events, FAN_MARK_ADD, ctypes.c_uint64(FAN_OPEN_PERM), AT_FDCWD, b"/usr/bin/held") == 0
+print("marked", os.getpid()); os.read(events, 24); print("held"); signal.pause()' >"$TMP/holder" </dev/null &
+wait_for "the mark" 20 has marked "$TMP/holder"
+on n1 netctl apps older --outdated &
+wait_for "the scan" 20 has held "$TMP/holder"
+on n1 ssi-run --detach --name newer sleep 1d
+on n1 strace -o /run/request -e trace=sendto,sendmsg,write netctl apps newer --outdated &
+request=$!
+wait_for "the second request" 20 on n1 grep -qs outdated /run/request
+on n1 netctl status >/dev/null # netd has now read that request
+on n1 kill "$(sed -n 's/^marked //p' "$TMP/holder")"
+wait $request || fail "the answer came from the earlier scan"
+on n1 sh -c 'netctl signal older KILL; netctl signal newer KILL'
+wait_get n2 apps length 1
+
 step "migrate back and forth between nodes that all have different versions"
 upgrade n2 $libc /usr/bin/redis-server
 touch_up n3 $libc

@@ -41,6 +41,22 @@ bool protect_enable(int uffd, uint64_t features)
 }
 
 /*
+ * A mapping that has appeared or grown during the request may have been split at its `end`. The two parts merge again
+ * when the lower one is unregistered. Returns -EAGAIN if that part was the mapping at `start`.
+ */
+static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
+{
+	const struct procmap_query lower = mapping_from(maps, end - 1);
+	struct uffdio_range part = {lower.vma_start, end - lower.vma_start};
+
+	if (lower.vma_end != end || mapping_from(maps, end).vma_start != end)
+		return 0;
+	if (ioctl(uffd, UFFDIO_UNREGISTER, &part) < 0 && errno != EINVAL)
+		return -errno;
+	return lower.vma_start <= start ? -EAGAIN : 0;
+}
+
+/*
  * Registering a part of a mapping would split it, and mremap() fails across two mappings. The request therefore includes
  * the lower half of the free addresses into which the mapping may be growing. New mappings take the upper ones.
  */
@@ -55,7 +71,9 @@ int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t
 
 	if (now.vma_start != start || now.vma_end < end || now.vma_end > limit)
 		return -EAGAIN;
-	return ioctl(uffd, UFFDIO_REGISTER, &request) < 0 ? -errno : 0;
+	if (ioctl(uffd, UFFDIO_REGISTER, &request) < 0)
+		return -errno;
+	return free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
 }
 
 bool protect_all(int uffd, uint64_t start, uint64_t end)

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Tests the registration of a mapping in this process, whose layout changes just before the request. */
+#include <functional>
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <utility>
+
+extern "C" {
+#include "ckpt/memory/protect.h"
+#include "userland/lib/kernel/write_tracking.h"
+
+static std::function<void()> before_register;
+
+int __real_ioctl(int fd, unsigned long request, void *arg);
+int __wrap_ioctl(int fd, unsigned long request, void *arg)
+{
+	if (request == UFFDIO_REGISTER && before_register)
+		std::exchange(before_register, nullptr)();
+	return __real_ioctl(fd, request, arg);
+}
+}
+
+/* Pages 1 to 10 are the mapping, and pages 11 to 98 are free. */
+class Protect : public testing::Test {
+      protected:
+	static constexpr size_t PAGE = 4096, PAGES = 100;
+	char *base = nullptr;
+	int uffd = -1;
+
+	void SetUp() override
+	{
+		if (!write_tracking_works())
+			GTEST_SKIP() << "this kernel cannot track writes";
+		uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
+		ASSERT_TRUE(protect_enable(uffd, 0));
+		base = (char *)mmap(nullptr, PAGES * PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+		ASSERT_EQ(munmap(at(11), 88 * PAGE), 0);
+		map(1, 10);
+	}
+	void TearDown() override
+	{
+		munmap(base, PAGES * PAGE);
+		close(uffd);
+	}
+	char *at(size_t page)
+	{
+		return base + page * PAGE;
+	}
+	void map(size_t page, size_t pages)
+	{
+		ASSERT_EQ(mmap(at(page), pages * PAGE, PROT_READ | PROT_WRITE,
+			       MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0),
+			  at(page));
+		memset(at(page), 1, pages * PAGE);
+	}
+	bool grow(size_t page, size_t pages, size_t new_pages)
+	{
+		return mremap(at(page), pages * PAGE, new_pages * PAGE, 0) == at(page);
+	}
+	int register_mapping()
+	{
+		return protect_register(uffd, getpid(), (uintptr_t)at(1), (uintptr_t)at(11),
+					(uintptr_t)at(99));
+	}
+};
+
+TEST_F(Protect, ASlightlyGrownMappingIsRegisteredWhole)
+{
+	before_register = [&] { ASSERT_TRUE(grow(1, 10, 20)); };
+	EXPECT_EQ(register_mapping(), 0);
+	EXPECT_TRUE(grow(1, 20, 21));
+}
+
+TEST_F(Protect, AMappingThatOutgrowsTheRequestStaysWhole)
+{
+	before_register = [&] { ASSERT_TRUE(grow(1, 10, 80)); };
+	EXPECT_EQ(register_mapping(), -EAGAIN);
+	EXPECT_TRUE(grow(1, 80, 81));
+}
+
+TEST_F(Protect, ANewMappingAcrossTheEndOfTheRequestStaysWhole)
+{
+	before_register = [&] { map(20, 70); };
+	EXPECT_EQ(register_mapping(), 0);
+	EXPECT_TRUE(grow(20, 70, 71));
+}

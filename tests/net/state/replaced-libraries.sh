@@ -72,6 +72,7 @@ assert libc.fanotify_mark(events, FAN_MARK_ADD, ctypes.c_uint64(FAN_OPEN_PERM), 
 print("marked", os.getpid()); os.read(events, 24); print("held"); signal.pause()' >"$TMP/holder" </dev/null &
 wait_for "the mark" 20 has marked "$TMP/holder"
 on n1 netctl apps older --outdated &
+first=$!
 wait_for "the scan" 20 has held "$TMP/holder"
 on n1 ssi-run --detach --name newer sleep 1d
 on n1 strace -o /run/request -e trace=sendto,sendmsg,write netctl apps newer --outdated &
@@ -79,6 +80,7 @@ request=$!
 wait_for "the second request" 20 on n1 grep -qs outdated /run/request
 on n1 netctl status >/dev/null # netd has now read that request
 on n1 kill "$(sed -n 's/^marked //p' "$TMP/holder")"
+wait $first || fail "the request that started the scan has failed"
 wait $request || fail "the answer came from the earlier scan"
 on n1 sh -c 'netctl signal older KILL; netctl signal newer KILL'
 wait_get n2 apps length 1

@@ -187,7 +187,8 @@ ANYWHERE := -ffile-prefix-map=$(CURDIR)=.
 CXXFLAGS := -O1 -g -std=gnu++17 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 LDFLAGS := -g -Wl,-z,relro,-z,now
-BPF_CFLAGS := -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_$(if $(CROSS),arm64,x86) -Wall -Wno-missing-declarations \
+BPF_TARGET := -target bpf -mcpu=v3
+BPF_CFLAGS := -O2 -g $(BPF_TARGET) -D__TARGET_ARCH_$(if $(CROSS),arm64,x86) -Wall -Wno-missing-declarations \
 	-Wno-address-of-packed-member $(if $(filter error,$(W)),-Werror) -MMD -MP \
 	$(INCLUDES) -Ibpf -I/usr/include/$(MULTIARCH)
 # Use the headers of the running kernel if installed, otherwise the newest ones (the tree may run on any
@@ -243,6 +244,11 @@ $(O)/asan/$1.a: $(call objs,asan,$2)
 endef
 lib = $(eval $(call lib_rules,$1,$2))
 
+# clang orders the forward declarations in BTF by their addresses in its memory. A second process generates the code, so
+# that the length of the build path cannot change these addresses.
+compile_bpf = set -o pipefail; $(CLANG) $(BPF_CFLAGS) $(ANYWHERE) -MT $@ -MF $(@:.o=.d) -emit-llvm -c -o - $< | \
+	$(CLANG) -O2 $(BPF_TARGET) -fno-integrated-cc1 -ffile-compilation-dir=. -Xclang -disable-llvm-passes -c -o $@ -x ir -
+
 define bpf_rules
 SKELS += $(O)/bpf/$2.skel.h
 ALL += $(O)/bpf/$2.bpf.o
@@ -250,7 +256,7 @@ DEPFILES += $(O)/bpf/$2.tmp.d
 $(O)/bpf/$2.tmp.o: $1 $(O)/flags
 	$$(call say,BPF,$$@)
 	@mkdir -p $$(@D)
-	$$(Q)$$(CLANG) $$(BPF_CFLAGS) $$(ANYWHERE) -c -o $$@ $$<
+	$$(Q)$$(compile_bpf)
 $(O)/bpf/$2.bpf.o: $(O)/bpf/$2.tmp.o
 	$$(Q)$$(BPFTOOL) gen object $$@ $$<
 $(O)/bpf/$2.skel.h: $(O)/bpf/$2.bpf.o

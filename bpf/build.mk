@@ -10,7 +10,7 @@ ALL += $(O)/bpf/dip.bpf.o
 $(DIP_BPF_OBJS): $(O)/bpf/%.tmp.o: bpf/%.bpf.c $(O)/flags
 	$(call say,BPF,$@)
 	@mkdir -p $(@D)
-	$(Q)$(CLANG) $(BPF_CFLAGS) $(ANYWHERE) -c -o $@ $<
+	$(Q)$(compile_bpf)
 $(O)/bpf/dip.bpf.o: $(DIP_BPF_OBJS)
 	$(call say,BPF-LD,$@)
 	$(Q)$(BPFTOOL) gen object $@ $^

@@ -187,9 +187,9 @@ static void stop_fence(const char *slice)
 	    fence_file_open(&f, FENCE_NETD) < 0)
 		return;
 	fence_set_deadline(f.record, FENCE_NO_DEADLINE);
-	for (int i = 0; i < FENCE_EXIT_TRIES && fence_party_runs(&f, FENCE_GUARD); i++)
+	for (int i = 0; i < FENCE_EXIT_TRIES && fence_party_pid(&f, FENCE_GUARD); i++)
 		usleep(10000);
-	if (fence_party_runs(&f, FENCE_GUARD))
+	if (fence_party_pid(&f, FENCE_GUARD))
 		report(-ETIMEDOUT, "ssi-fence");
 	else
 		unlink(FENCE_RECORD);

@@ -208,6 +208,20 @@ TEST(Lease, ShortLeaseIsRenewedAfterLeaseTimeIsRaised)
 	EXPECT_TRUE(lease_holder_due(&h, (200 + LEASE) * MS, LEASE)); /* a decrease applies at once */
 }
 
+TEST(Lease, OutlastsAHolderWhoseClockIsSlowedAsMuchAsLinuxAllows)
+{
+	const double slowest = 0.9 - 0.0005; /* the limits of adjtimex(2) for the tick and the frequency */
+
+	for (uint32_t lease_ms : {LEASE_MS_MIN, LEASE_MS_DEFAULT, LEASE_MS_MAX}) {
+		Supervisor supervisor(1000 * MS);
+		const node_info n = up(2);
+
+		ASSERT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, lease_ms, 1000 * MS));
+		EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, lease_ms,
+						   (1000 + lease_ms / slowest) * MS));
+	}
+}
+
 TEST(Lease, NewLeaderWaitsAWholeLease)
 {
 	Supervisor supervisor(1000 * MS);
@@ -215,7 +229,8 @@ TEST(Lease, NewLeaderWaitsAWholeLease)
 
 	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 1001 * MS));
 	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE) * MS));
-	EXPECT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE + 50) * MS));
+	EXPECT_TRUE(
+		lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE + LEASE / 8 + 20) * MS));
 }
 
 TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
@@ -237,7 +252,7 @@ TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
 			ms++;
 		return ms;
 	};
-	const uint64_t margin = 17;
+	const uint64_t margin = LEASE / 8 + 11;
 
 	EXPECT_EQ(overdue_after(4900, 0, false), LEASE - 100 + margin);
 	EXPECT_EQ(overdue_after(4650, 0, false), LEASE_GRACE_MS + margin) << "the node may still be alive";
@@ -322,12 +337,12 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, 10000u);
 	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 10000 * MS));
-	EXPECT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 10400 * MS));
+	EXPECT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 11400 * MS));
 	/* The next leader finds the extended lease in the log and counts it from its own election. */
 	Supervisor next(5000 * MS);
 	EXPECT_FALSE(lease_grantor_overdue(next.k.get(), &n, LEASE, 5000 * MS));
 	EXPECT_FALSE(lease_grantor_overdue(next.k.get(), &n, LEASE, 15000 * MS));
-	EXPECT_TRUE(lease_grantor_overdue(next.k.get(), &n, LEASE, 15400 * MS));
+	EXPECT_TRUE(lease_grantor_overdue(next.k.get(), &n, LEASE, 16400 * MS));
 	/* The node is back. It returns to normal leases only after the extended one must have expired. */
 	r.want_ms = 0;
 	r.sent_ns = 6000 * MS;

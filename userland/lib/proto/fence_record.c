@@ -34,19 +34,23 @@ int fence_file_open(struct fence_file *f, enum fence_party party)
 	return 0;
 }
 
-bool fence_party_runs(const struct fence_file *f, enum fence_party party)
+pid_t fence_party_pid(const struct fence_file *f, enum fence_party party)
 {
 	struct flock lock = lock_of(party);
 
-	return fcntl(f->fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	return fcntl(f->fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid ?: -1 : 0;
+}
+
+void fence_wake(struct fence_record *r)
+{
+	r->changes++;
+	syscall(SYS_futex, &r->changes, FUTEX_WAKE, INT_MAX);
 }
 
 void fence_set_deadline(struct fence_record *r, int64_t deadline_ns)
 {
-	if (atomic_exchange(&r->deadline_ns, deadline_ns) == deadline_ns)
-		return;
-	r->changes++;
-	syscall(SYS_futex, &r->changes, FUTEX_WAKE, INT_MAX);
+	if (atomic_exchange(&r->deadline_ns, deadline_ns) != deadline_ns)
+		fence_wake(r);
 }
 
 void fence_await_change(struct fence_record *r, uint32_t seen, int64_t until_ns)

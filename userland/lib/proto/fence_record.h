@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define FENCE_RECORD "/run/netssi/fence"
 /* No other node can replace the applications. ssi-fence thaws them and exits. */
@@ -17,13 +18,14 @@
 
 struct fence_record {
 	_Atomic uint32_t changes;     /* a futex, raised after each change */
-	_Atomic uint32_t watchdog_s;  /* timeout for `watchdog` */
+	_Atomic uint32_t watchdog_s;  /* the longest time from a ping of `watchdog` to the reset */
 	_Atomic int64_t deadline_ns;  /* CLOCK_MONOTONIC time by which the applications must be frozen */
 	_Atomic int32_t watchdog_err; /* set by ssi-fence: 0 or -errno; -ERANGE: the timeout is unsupported */
 	char watchdog[64];	      /* path of the device, or "" */
-	/* The remaining fields are netd's own, and survive its restarts. */
-	bool kill_due;	      /* the applications of an ended incarnation may still exist */
-	uint64_t incarnation; /* that of the running applications; 0 if it does not matter */
+	_Atomic bool
+		kill_due; /* the applications of an ended incarnation may still exist, so nothing is thawed */
+	uint64_t incarnation;  /* netd's own: that of the running applications; 0 if it does not matter */
+	_Atomic int32_t guard; /* the PID of ssi-fence, unless it is that of release 0.3 */
 };
 
 /* Each party locks one byte of the file for as long as it runs. */
@@ -36,7 +38,9 @@ struct fence_file {
 
 /* Creates and maps the file. Returns 0, -EAGAIN if another process is already this party, or -errno. */
 int fence_file_open(struct fence_file *f, enum fence_party party);
-bool fence_party_runs(const struct fence_file *f, enum fence_party party);
+/* Returns the PID of the other party, or 0 if it does not run. */
+pid_t fence_party_pid(const struct fence_file *f, enum fence_party party);
+void fence_wake(struct fence_record *r);
 /* Sets the deadline and wakes ssi-fence. */
 void fence_set_deadline(struct fence_record *r, int64_t deadline_ns);
 /* Sleeps until `changes` differs from `seen`, a signal arrives or CLOCK_MONOTONIC reaches `until_ns`. */

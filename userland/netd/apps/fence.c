@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -15,6 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/beat.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -25,6 +27,7 @@
 #define LEAD_SHARE  20	  /* the deadline precedes the expiry by this fraction of a lease */
 #define SPAWNS_FINE 3	  /* further attempts to start ssi-fence are reported */
 #define UPGRADE_MS  10000 /* what remains of the 15 s lease that a netd without fencing took for its restart */
+#define EXIT_MS	    50	  /* for a killed ssi-fence to exit */
 #define PASSED_NS   1	  /* a deadline in the past */
 
 static struct {
@@ -34,6 +37,7 @@ static struct {
 	uint64_t kill_at_ms;   /* uv_now() from which the supervisors are no longer awaited */
 	uint64_t spawned_ms;   /* uv_now() of the last start of ssi-fence */
 	unsigned int attempts; /* starts since ssi-fence was last seen running */
+	pid_t old_guard;       /* an ssi-fence of release 0.3 that has outlived the upgrade, or 0 */
 	bool is_first;	       /* no netd with fencing has run since the boot */
 } fence;
 
@@ -44,7 +48,7 @@ static void ensure_guard(struct netd *n)
 	int err;
 
 	if (fence.file.record->deadline_ns == FENCE_NO_DEADLINE ||
-	    fence_party_runs(&fence.file, FENCE_GUARD)) {
+	    fence_party_pid(&fence.file, FENCE_GUARD)) {
 		fence.attempts = 0;
 		return;
 	}
@@ -54,6 +58,17 @@ static void ensure_guard(struct netd *n)
 	err = spawn(n->loop, &(struct spawn){(char *[]){"ssi-fence", NULL}}, NULL);
 	if (!fence.attempts++ && err < 0)
 		log_err("cannot start ssi-fence: %s; reinstall netssi", strerror(-err));
+}
+
+static void on_check(void *arg);
+
+/* A new lease leaves enough time for the successor to start. */
+static void replace_old_guard(struct netd *n)
+{
+	if (fence.old_guard > 0 && fence_party_pid(&fence.file, FENCE_GUARD) == fence.old_guard &&
+	    kill(fence.old_guard, SIGKILL) == 0)
+		later_call(n->loop, EXIT_MS, on_check, n);
+	fence.old_guard = 0;
 }
 
 /* ---- the deadline ---- */
@@ -118,6 +133,7 @@ void fence_lease(struct netd *n, uint64_t expiry_ns)
 	r->watchdog_s = watchdog_timeout_s(n);
 	publish_deadline(n);
 	ensure_guard(n);
+	replace_old_guard(n);
 }
 
 void fence_lift(void)
@@ -154,13 +170,13 @@ static void discard(struct netd *n, const char *name)
 }
 
 /*
- * Each scope is frozen on its own, so that it stays frozen when the slice is thawed. Its supervisor thus has
+ * Each scope is frozen on its own, which marks it for the kill, and the slice stays frozen until then. Its supervisor thus has
  * time to inform the user and to retire the data directories. That time is short, because a supervisor may be
  * waiting for a frozen process, and the name cannot be used on this node until the supervisor has exited.
  */
 void fence_terminate_all(struct netd *n)
 {
-	fence.file.record->kill_due = true;
+	fence.file.record->kill_due = app_cgroup_any();
 	app_cgroup_freeze_all();
 	fence.file.record->incarnation = 0;
 	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
@@ -180,6 +196,7 @@ static void on_check(void *arg)
 	if (fence.file.record->kill_due && uv_now(n->loop) >= fence.kill_at_ms) {
 		app_cgroup_kill_frozen();
 		fence.file.record->kill_due = false;
+		fence_wake(fence.file.record);
 	}
 	if (fence.expiry_ns && fence.file.record->deadline_ns == FENCE_NO_DEADLINE)
 		publish_deadline(n); /* a second node may have joined since the last grant */
@@ -208,9 +225,9 @@ void fence_problems(struct netd *n, json_t *list)
 			    "see `journalctl -u netd`, or reinstall netssi");
 	else if (err == -ERANGE && *n->conf.watchdog)
 		add_problem(list,
-			    json_sprintf("the watchdog %s does not support a timeout of half a lease",
+			    json_sprintf("the watchdog %s cannot reset the machine within half a lease",
 					 n->conf.watchdog),
-			    "change the lease with `netctl set lease_ms 10000`, or use another device");
+			    "change the lease with `netctl set lease_ms 20000`, or use another device");
 	else if (err && *n->conf.watchdog)
 		add_problem(list,
 			    json_sprintf("cannot use the watchdog %s: %s", n->conf.watchdog, strerror(-err)),
@@ -232,6 +249,8 @@ int fence_start(struct netd *n)
 	if (err < 0)
 		return err;
 	snprintf(fence.file.record->watchdog, sizeof(fence.file.record->watchdog), "%s", n->conf.watchdog);
+	if (fence_party_pid(&fence.file, FENCE_GUARD) != fence.file.record->guard)
+		fence.old_guard = fence_party_pid(&fence.file, FENCE_GUARD);
 	fence.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&fence.check);
 	return 0;

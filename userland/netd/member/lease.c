@@ -191,10 +191,13 @@ bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, 
 	return live;
 }
 
-/* Safety margin for clock drift between machines. */
+/*
+ * The holder enforces its lease with jiffies and CLOCK_MONOTONIC, which a time daemon can slow down by 10 %. A lease then
+ * lasts a ninth longer. The rest of the margin is for the drift of the oscillators.
+ */
 static uint64_t margin_ns(uint64_t lease_ns)
 {
-	return lease_ns / 64 + 10 * MS;
+	return lease_ns / 8 + 10 * MS;
 }
 
 static uint64_t latest_expiry_ns(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)

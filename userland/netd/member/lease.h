@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Lease logic, without I/O. A node may answer on a VIP only while it holds a lease. All times are local
- * CLOCK_MONOTONIC nanoseconds and are never compared between machines.
+ * nanoseconds and are never compared between machines. The holder uses CLOCK_MONOTONIC. The grantor uses
+ * CLOCK_MONOTONIC_RAW, which no time daemon can speed up.
  *
  * Holder (every node): a grant is valid for `lease_ms` from the time at which the holder *sent* the
  * renewal.

@@ -191,6 +191,10 @@ const char *member_name(const struct member *m, uint32_t node);
 uint32_t member_find(const struct member *m, const char *name);
 bool member_alive(const struct member *m, uint32_t node); /* up, not declared dead */
 bool member_is_leader(const struct member *m);
+/* Returns false if this node has a reason to believe that its tables lack changes. */
+bool member_is_current(struct member *m);
+/* Returns true on a leader with which the node has not yet renewed its lease, as after a power cut. */
+bool member_is_unheard(const struct member *m, uint32_t node);
 uint64_t member_lease_expiry_ns(const struct member *m);    /* CLOCK_MONOTONIC; 0: no lease */
 bool member_witness(const struct member *m, uint32_t node); /* a witness only votes */
 /*

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 
 #define END_RETRY_MS	   500
@@ -46,6 +47,11 @@ struct member_leadership {
 	struct asker askers[2];
 	bool finds_out[NODES_MAX + 1]; /* the node can detect commits itself, see kddm_raft_settle() */
 };
+
+static uint64_t grantor_now_ns(void)
+{
+	return (uint64_t)clock_read_ns(CLOCK_MONOTONIC_RAW);
+}
 
 void member_lead_new(struct member *m)
 {
@@ -135,7 +141,7 @@ static void note_leadership(struct member *m)
 		lease_grantor_resigned(&l->grantor);
 		return;
 	}
-	lease_grantor_elected(&l->grantor, kddm_raft_term(m->raft), member_now_ns());
+	lease_grantor_elected(&l->grantor, kddm_raft_term(m->raft), grantor_now_ns());
 	memset(l->charge, 0, sizeof(l->charge));
 	l->elected_index = kddm_raft_last_index(m->raft);
 	l->elected_ms = member_now_ms();
@@ -186,7 +192,7 @@ static void run_round(struct member *m)
 	uint64_t term = m->lead->grantor.term, round;
 
 	if (!member_lead_may_grant(m) ||
-	    !lease_grantor_round(&m->lead->grantor, voters, n, member_lease_ms(m), member_now_ns()))
+	    !lease_grantor_round(&m->lead->grantor, voters, n, member_lease_ms(m), grantor_now_ns()))
 		return;
 	round = m->lead->grantor.round;
 	for (size_t i = 0; i < n; i++)
@@ -214,7 +220,7 @@ void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew
 	if (!member_is_leader(m))
 		return;
 	m->lead->finds_out[from] = r->flags & LEASE_STORED;
-	lease_grantor_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, member_now_ns());
+	lease_grantor_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, grantor_now_ns());
 }
 
 static void adjust_lease(struct member *m, const struct node_info *info, uint64_t now_ns)
@@ -248,6 +254,11 @@ bool member_lead_hears(const struct member *m, uint32_t node)
 	return m->lead->grantor.node[node].sent_ns;
 }
 
+bool member_is_unheard(const struct member *m, uint32_t node)
+{
+	return member_is_leader(m) && node != m->self && !member_lead_hears(m, node);
+}
+
 uint64_t member_lead_applied(const struct member *m, uint32_t node)
 {
 	return m->lead->grantor.node[node].applied;
@@ -255,12 +266,12 @@ uint64_t member_lead_applied(const struct member *m, uint32_t node)
 
 uint64_t member_lead_left_ms(struct member *m, const struct node_info *info)
 {
-	return lease_grantor_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), member_now_ns());
+	return lease_grantor_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), grantor_now_ns());
 }
 
 bool member_lead_misses(struct member *m, const struct node_info *info)
 {
-	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = member_now_ns();
+	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = grantor_now_ns();
 
 	return basis && now > basis && (now - basis) / 1000000 > member_lease_ms(m) / 2;
 }
@@ -362,6 +373,8 @@ static void backdate_former_leader(struct member *m, uint64_t now_ns)
 
 	if (!info || !since_ns)
 		return;
+	/* That time comes from clocks that may be 10 % fast. */
+	since_ns = now_ns - (member_now_ns() - since_ns) / 10 * 9;
 	if (info->state == NODE_UP && info->incarnation == l->former.incarnation)
 		lease_grantor_backdate(&l->grantor, info, since_ns, member_lease_held_ms(m), now_ns);
 	l->former.number = 0;
@@ -369,7 +382,7 @@ static void backdate_former_leader(struct member *m, uint64_t now_ns)
 
 static void check_node_leases(struct member *m)
 {
-	uint64_t now = member_now_ns();
+	uint64_t now = grantor_now_ns();
 	const struct kddm_object *obj;
 
 	lease_grantor_tick(&m->lead->grantor, now);
@@ -381,11 +394,11 @@ static void check_node_leases(struct member *m)
 		const struct node_info *info = obj->value;
 
 		if (info->state == NODE_JOINING)
-			expire_join(m, info, now / 1000000);
+			expire_join(m, info, member_now_ms());
 		if (info->state != NODE_UP || info->number == m->self)
 			continue;
 		if (lease_grantor_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
-			remove_or_declare_dead(m, info, now / 1000000);
+			remove_or_declare_dead(m, info, member_now_ms());
 	}
 	kddm_for_each(m->nodes, obj) adjust_lease(m, obj->value, now);
 }

@@ -62,6 +62,11 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 	return m->own->holder.expiry_ns;
 }
 
+bool member_is_current(struct member *m)
+{
+	return member_status(m) == MEMBER_LIVE && member_leader(m) && !m->own->behind;
+}
+
 void member_lease_renew(struct member *m)
 {
 	m->own->holder.sent_ns = 0;

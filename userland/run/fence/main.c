@@ -5,7 +5,6 @@
  * whatever happens to netd. The program is small, locked in memory and outside netd's cgroup for that reason.
  */
 #include <errno.h>
-#include <limits.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -14,54 +13,24 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/proto/fence_record.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/base/cgroup.h"
+#include "userland/run/fence/freezer.h"
 #include "userland/run/fence/watchdog.h"
 
 #define SECOND_NS     1000000000LL
 #define PRIORITY      4 /* above netd's */
-#define PINGS	      4 /* per watchdog timeout */
+#define PINGS	      8 /* within the time to the reset */
 #define OLDER_NETD_NS (2 * SECOND_NS)
 
-enum freezer { FREEZER_UNKNOWN, FREEZER_THAWED, FREEZER_FROZEN };
-
 static struct fence_file file;
-static char slice[PATH_MAX];
 static volatile sig_atomic_t stopping;
-
-/* The frozen state is written on every call, because systemd may have recreated the slice. */
-static void set_freezer(enum freezer wanted)
-{
-	static enum freezer state;
-	enum freezer was = state;
-	int err;
-
-	if (wanted == FREEZER_THAWED && state == wanted)
-		return;
-	if (wanted == FREEZER_FROZEN)
-		mkdir(slice, 0755); /* the node's first application may be about to start */
-	err = cgroup_write(slice, "cgroup.freeze", wanted == FREEZER_FROZEN ? "1" : "0");
-	state = err < 0 && err != -ENOENT ? FREEZER_UNKNOWN : wanted;
-	if (state == FREEZER_UNKNOWN)
-		log_err("cannot write %s/cgroup.freeze: %s", slice, strerror(-err));
-	else if (state == FREEZER_FROZEN && was != state)
-		log_warn("the lease was not renewed: this node's applications are frozen");
-	else if (state == FREEZER_THAWED && was == FREEZER_FROZEN)
-		log_notice("this node's applications are no longer frozen");
-}
-
-static bool applications_exist(void)
-{
-	return cgroup_shows(slice, "cgroup.events", "populated 1");
-}
 
 static bool netd_listens(void)
 {
@@ -75,7 +44,7 @@ static bool netd_is_older(int64_t now)
 {
 	static int64_t since_ns;
 
-	if (fence_party_runs(&file, FENCE_NETD) || !netd_listens())
+	if (fence_party_pid(&file, FENCE_NETD) || !netd_listens())
 		since_ns = 0;
 	else if (!since_ns)
 		since_ns = now;
@@ -89,7 +58,7 @@ static int64_t update_watchdog(struct fence_record *r)
 
 	snprintf(path, sizeof(path), "%.*s", (int)sizeof(path) - 1, r->watchdog);
 	r->watchdog_err = watchdog_configure(path, r->watchdog_s);
-	return watchdog_timeout_s() * SECOND_NS;
+	return watchdog_reset_s() * SECOND_NS;
 }
 
 /*
@@ -103,11 +72,12 @@ static int64_t enforce(struct fence_record *r, int64_t deadline_ns)
 
 	if (now < freeze_ns) {
 		watchdog_ping();
-		set_freezer(FREEZER_THAWED);
+		if (!r->kill_due)
+			freezer_thaw();
 		return MIN(next_ns, freeze_ns);
 	}
-	set_freezer(FREEZER_FROZEN);
-	if (!applications_exist() || cgroup_shows(slice, "cgroup.events", "frozen 1"))
+	freezer_freeze();
+	if (freezer_is_complete())
 		watchdog_ping();
 	return next_ns;
 }
@@ -115,7 +85,7 @@ static int64_t enforce(struct fence_record *r, int64_t deadline_ns)
 /* At shutdown, the applications that are still exiting must remain fenced. */
 static void guard(struct fence_record *r)
 {
-	while (!stopping || applications_exist()) {
+	while (!stopping || freezer_has_applications()) {
 		uint32_t seen = r->changes;
 		int64_t deadline_ns = r->deadline_ns;
 
@@ -128,7 +98,7 @@ static void guard(struct fence_record *r)
 			r->deadline_ns = FENCE_NO_DEADLINE;
 		}
 	}
-	set_freezer(FREEZER_THAWED);
+	freezer_thaw();
 }
 
 static void on_signal(int sig)
@@ -178,7 +148,8 @@ int main(int argc, char **argv)
 			strerror(-err));
 		return 1;
 	}
-	snprintf(slice, sizeof(slice), "%s/" CGROUP_SLICE, cgroup_mount());
+	file.record->guard = getpid();
+	freezer_init();
 	protect_self();
 	guard(file.record);
 	watchdog_configure("", 0);

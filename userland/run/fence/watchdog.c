@@ -16,7 +16,7 @@
 static struct {
 	int fd;
 	char path[64];
-	unsigned int timeout_s;
+	unsigned int limit_s;
 } device = {.fd = -1};
 
 static void disarm(void)
@@ -30,43 +30,55 @@ static void disarm(void)
 		log_warn("cannot disarm %s: %s; the machine may be reset", device.path, strerror(errno));
 	close(device.fd);
 	device.fd = -1;
-	device.timeout_s = 0;
+	device.limit_s = 0;
 }
 
-static int set_timeout(unsigned int timeout_s)
+/* Some devices, such as iTCO, reset the machine only when their timer expires for the second time. */
+static int timeouts_until_reset(void)
 {
-	int actual = (int)timeout_s;
+	struct watchdog_info info = {0};
 
+	ioctl(device.fd, WDIOC_GETSUPPORT, &info);
+	return strncmp((char *)info.identity, "Software Watchdog", sizeof(info.identity)) ? 2 : 1;
+}
+
+static int set_timeout(unsigned int limit_s)
+{
+	const int wanted = (int)limit_s / timeouts_until_reset();
+	int actual = wanted;
+
+	if (!wanted)
+		return -ERANGE;
 	if (ioctl(device.fd, WDIOC_SETTIMEOUT, &actual) < 0)
 		return errno == EINVAL ? -ERANGE : -errno;
-	if (actual <= 0 || actual > (int)timeout_s)
+	if (actual <= 0 || actual > wanted)
 		return -ERANGE;
-	device.timeout_s = timeout_s;
+	device.limit_s = limit_s;
 	return 0;
 }
 
-int watchdog_configure(const char *path, unsigned int timeout_s)
+int watchdog_configure(const char *path, unsigned int limit_s)
 {
 	int err;
 
-	if (strcmp(path, device.path) || !timeout_s)
+	if (strcmp(path, device.path) || !limit_s)
 		disarm();
 	snprintf(device.path, sizeof(device.path), "%s", path);
-	if (!*path || (timeout_s && timeout_s == device.timeout_s))
+	if (!*path || (limit_s && limit_s == device.limit_s))
 		return 0;
-	if (!timeout_s)
+	if (!limit_s)
 		return -ERANGE;
 	if (device.fd < 0 && (device.fd = open(path, O_WRONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY)) < 0)
 		return -errno;
-	err = set_timeout(timeout_s);
+	err = set_timeout(limit_s);
 	if (err < 0)
 		disarm();
 	return err;
 }
 
-unsigned int watchdog_timeout_s(void)
+unsigned int watchdog_reset_s(void)
 {
-	return device.timeout_s;
+	return device.limit_s;
 }
 
 void watchdog_ping(void)

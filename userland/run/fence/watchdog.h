@@ -4,12 +4,12 @@
 #define SSI_FENCE_WATCHDOG_H
 
 /*
- * Arms the device `path`, or changes its timeout. An empty path disarms it. Returns 0, or -errno with the
+ * Arms the device `path`, so that the reset comes at most `limit_s` after a ping. An empty path disarms it. Returns 0, or -errno with the
  * device disarmed; -ERANGE means that the device supports only longer timeouts.
  */
-int watchdog_configure(const char *path, unsigned int timeout_s);
-/* Returns the timeout of the armed device, or 0. */
-unsigned int watchdog_timeout_s(void);
+int watchdog_configure(const char *path, unsigned int limit_s);
+/* Returns that limit if the device is armed, or 0. */
+unsigned int watchdog_reset_s(void);
 void watchdog_ping(void);
 
 #endif

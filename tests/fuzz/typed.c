@@ -54,8 +54,11 @@ static void try_command_file(const char *text)
 {
 	_free_ char *quoted = words_quote(text), *copy = strdup(text);
 	const char *words[WORDS_MAX], *why;
-	char *rest = quoted, *line = words_next_line(&rest);
+	char *rest = quoted, *line;
 
+	words_unify_endings(quoted);
+	words_unify_endings(copy);
+	line = words_next_line(&rest);
 	assert(!rest && words_split(line, words, &why) == 1 && !strcmp(words[0], text));
 	for (rest = copy; (line = words_next_line(&rest));)
 		words_split(line, words, &why);

@@ -25,6 +25,7 @@
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
 #include "userland/netd/streams/held.h"
+#include "userland/netd/services/services.h"
 #include "userland/netd/volumes/volumes.h"
 
 #define TOKEN_TTL_S	3600
@@ -285,7 +286,7 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
 		return;
 	}
-	if (!force && volumes_refuse_leave(n, r, node))
+	if (!force && (volumes_refuse_leave(n, r, node) || services_refuse_leave(n, r, node)))
 		return;
 	if (!node || node != member_self(n->member) || force) {
 		begin_leave(n, r, node, name, force);

@@ -199,7 +199,12 @@ static bool gate_quorum(void *arg)
 	return member_status(n->member) == MEMBER_LIVE;
 }
 
-static const struct ctl_gate ctl_gate = {.member = gate_member, .quorum = gate_quorum};
+static bool gate_stale(void *arg)
+{
+	return !member_is_current(((struct netd *)arg)->member);
+}
+
+static const struct ctl_gate ctl_gate = {.member = gate_member, .quorum = gate_quorum, .stale = gate_stale};
 
 /* ---- data path events ---- */
 
@@ -252,6 +257,7 @@ static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	if (!restart_hello(n, k))
 		moves_supervisor_hello(n, k);
+	services_supervisor_changed();
 	jobs_supervisor_changed(n, supervisor_name(k));
 }
 
@@ -260,13 +266,15 @@ static void on_supervisor_event(struct netd *n, struct supervisor *k, enum super
 {
 	if (what == SUPERVISOR_EVENT_EXITED)
 		services_app_exited(k, event);
+	if (what == SUPERVISOR_EVENT_STAGE)
+		services_supervisor_changed();
 	moves_supervisor_event(n, k, what, event);
 }
 
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
 	moves_supervisor_gone(n, k);
-	services_supervisor_gone();
+	services_supervisor_changed();
 	jobs_supervisor_changed(n, supervisor_name(k));
 }
 

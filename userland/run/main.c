@@ -125,6 +125,8 @@ static void take_signal(int sig)
 			run_end(-sig);
 		return;
 	}
+	if (sig == SIGTERM)
+		lifecycle_expect_exit();
 	if ((sig == SIGTERM || sig == SIGINT) && run.state != RUN_FROZEN && kill_if_fenced())
 		return;
 	pass_signal(sig);

@@ -89,7 +89,7 @@ static json_t *run_hello(const char *name)
 		app_find_pids();
 	return json_pack(
 		"{s{sI sb sb ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-		"sb sb sb si sb sb sb sb sO* sO* sO* sO* ss*}}",
+		"sb sb sb si sb sb sb sb sO* sO* sO* sO* ss* sb}}",
 		"hello", "submission", (json_int_t)run.submission, "data_stream", 1, "throttle", 1, "name",
 		name, "state", run_state_name(run.state), "pid", run.pid, "main", run.main_pid, "cgroup_id",
 		(json_int_t)run.space.cgroup_id, "cgroup", run.space.cgroup, "uid", (int)run.opts.uid, "gid",
@@ -102,7 +102,8 @@ static json_t *run_hello(const char *name)
 		"record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1, "rules", run.opts.rules,
 		"image", run.opts.image, "settings",
 		json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
-		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL);
+		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL, "starting",
+		lifecycle_may_be_unready());
 }
 
 /* ---- Requests other than migration and checkpoint ---- */

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/service.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
-#include <sys/stat.h>
 
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
@@ -17,10 +14,10 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/image/description.h"
+#include "userland/run/service_defaults.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
-#define DEFAULT_PATH	"/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#define DEFAULT_MEMLOCK (8 << 20)
 #define LAST_OPTION	"last" /* the value of a final --node, which shows that all options were parsed */
 
 static json_t *words; /* kept, because the options point to its strings */
@@ -29,19 +26,6 @@ static char **word_list;
 static void add_word(const char *word)
 {
 	json_array_append_new(words, json_string(word));
-}
-
-static bool has_image(json_t *definition)
-{
-	json_t *word;
-	size_t i;
-
-	json_array_foreach(json_object_get(definition, "options"), i, word)
-	{
-		if (!strncmp(json_string_value(word) ?: "", "--image=", strlen("--image=")))
-			return true;
-	}
-	return field_contains(definition, "options", "--image");
 }
 
 static void add_options(json_t *layer)
@@ -78,7 +62,7 @@ static enum opts_result parse_definition(struct run_opts *o, json_t *definition,
 	json_t *unit = json_object_get(definition, "unit"), *command = json_object_get(definition, "command");
 	size_t n;
 
-	if (has_image(definition) && !field_contains(definition, "options", NO_HEALTH_CHECK))
+	if (service_option(definition, "--image") && !field_contains(definition, "options", NO_HEALTH_CHECK))
 		add_word("--health-from-image");
 	add_options(unit);
 	add_options(definition);
@@ -97,23 +81,22 @@ static enum opts_result parse_definition(struct run_opts *o, json_t *definition,
 
 /* ---- ssi-run --service ---- */
 
-/* Replaces what this process has inherited from netd with the defaults of a systemd service. */
-static void forget_netd(void)
+static void apply_kept(struct run_opts *o, json_t *kept)
 {
-	_close_ int oom = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+	struct image_options *image = &o->image_options;
 
-	if (write(oom, "0", 1) < 0)
-		log_warn("cannot reset the OOM score: %m");
-	setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){DEFAULT_MEMLOCK, DEFAULT_MEMLOCK});
-	umask(022);
-	clearenv();
-	setenv("PATH", DEFAULT_PATH, 1);
-	setenv("HOME", "/root", 1);
-	setenv("LANG", "C.UTF-8", 1);
+	field_copy(kept, "home", o->former_home, sizeof(o->former_home));
+	json_object_update(o->rules, json_object_get(kept, "rules"));
+	if (json_object_get(kept, "weight"))
+		o->weight = (int)field_int(kept, "weight");
+	image->kept = json_object_get(kept, "image");
+	if (field_true(kept, "pull") && image->pull != PULL_NEVER)
+		image->pull = PULL_ALWAYS;
 }
 
 static enum opts_result prepare_start(struct run_opts *o, json_t *definition, const char *app)
 {
+	json_t *kept = json_object_get(definition, "kept");
 	enum opts_result result;
 
 	/* The next netd repeats a start that is still pulling its image. The supervisor is a child of this process. */
@@ -122,14 +105,31 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 		return OPTS_ERROR;
 	log_init("ssi-run", LOG_INFO); /* stderr is no longer the journal */
 	run_to_null(0, 0);
-	forget_netd();
+	service_reset_process(field_true(kept, "many_files"));
+	service_await_boot(field_string(json_object_get(definition, "unit"), "name"));
 	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));
 	add_environment(json_object_get(definition, "unit"));
 	add_environment(definition);
 	result = parse_definition(o, definition, false);
 	snprintf(o->name, sizeof(o->name), "%s", app);
-	o->service = true;
+	apply_kept(o, kept);
+	o->service = !field_true(definition, SERVICE_CARRIER);
+	if (!o->service)
+		json_object_set_new(o->settings, SERVICE_CARRIER, json_true());
 	return result;
+}
+
+/* The image is imported while the instance that is to be replaced still runs. */
+static enum opts_result try_start(struct run_opts *o, json_t *definition, const char *app)
+{
+	const enum opts_result result = prepare_start(o, definition, app);
+	struct image_start unused;
+
+	if (result != OPTS_RUN)
+		return result;
+	return *o->image_options.reference && image_describe(&o->image_options, o->user, o->cmd, &unused) < 0
+		       ? OPTS_ERROR
+		       : OPTS_DONE;
 }
 
 /* ---- ssi-run --describe ---- */
@@ -168,6 +168,29 @@ static json_t *resolved_path(const char *dir)
 	return json_sprintf("%s/%s", above ?: copy, slash + 1);
 }
 
+/* The order of these options has no effect. Each value becomes a key. */
+static void ignore_order(json_t *given, const char *option)
+{
+	json_t *set = json_object(), *value;
+	size_t i;
+
+	json_array_foreach(json_object_get(given, option), i, value)
+		json_object_set(set, json_string_value(value) ?: "", json_true());
+	json_object_set_new(given, option, set);
+}
+
+static json_t *meaning_of(struct run_opts *o)
+{
+	static const char *const parsed[] = {"health-interval", "health-timeout", "health-failures",
+					     "weight"};
+
+	for (size_t i = 0; i < sizeof(parsed) / sizeof(*parsed); i++)
+		json_object_del(o->given, parsed[i]);
+	ignore_order(o->given, "data");
+	ignore_order(o->given, "mount");
+	return json_pack("[O O o i]", o->given, o->settings, health_to_json(&o->health), o->weight);
+}
+
 static enum opts_result describe(struct run_opts *o, json_t *definition, const char *name)
 {
 	json_t *result = json_pack("{s[] s[]}", "data", "env"), *path;
@@ -192,6 +215,7 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
 	json_object_set_new(result, "volume", json_string(volume_option_name(o)));
 	json_object_set(result, "rules", o->rules);
+	json_object_set_new(result, "meaning", meaning_of(o));
 	json_object_set_new(result, "share", json_boolean(o->share));
 	if (json_dumpf(result, stdout, JSON_COMPACT) == 0)
 		return OPTS_DONE;
@@ -201,7 +225,8 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 
 enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 {
-	bool start = argc == 3 && !strcmp(argv[1], SERVICE_START_OPTION);
+	const bool tries = argc == 3 && !strcmp(argv[1], SERVICE_TRY_OPTION);
+	const bool start = tries || (argc == 3 && !strcmp(argv[1], SERVICE_START_OPTION));
 	json_t *definition;
 
 	if (!start && (argc != 3 || strcmp(argv[1], SERVICE_DESCRIBE_OPTION)))
@@ -212,5 +237,5 @@ enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 		return OPTS_ERROR;
 	}
 	words = json_pack("[s s]", "ssi-run", "--detach");
-	return start ? prepare_start(o, definition, argv[2]) : describe(o, definition, argv[2]);
+	return (tries ? try_start : start ? prepare_start : describe)(o, definition, argv[2]);
 }

@@ -15,6 +15,12 @@ struct apply_model {
 	json_t *vips;
 	/* By address, then "PORT/PROTO", then node: {"app", "shared"}. The app of a pin is "". */
 	json_t *ports;
+	/* By key or name: the rows of the cluster's settings, VIPs, volumes and services. */
+	json_t *settings, *given_vips, *volumes, *services;
+	json_t *earlier; /* {SERVICE: its --after, or null if it is deleted}, for the lines so far */
+	/* About the last command: */
+	bool changes;
+	json_t *difference; /* NULL, or lines as from service_difference() */
 };
 
 /* Read the cluster's state. Returns an exit status. Free the model even on failure. */

@@ -18,7 +18,7 @@
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO_NETD = 4 };
 
 #define NETCTL_ARGS    4
-#define NETCTL_OPTIONS 8
+#define NETCTL_OPTIONS 12
 
 /* The type of a value, which determines how it is validated and completed. */
 enum value_kind {
@@ -86,7 +86,7 @@ struct netctl_command {
 	C(status) C(nodes) C(vips) C(ports) C(services) C(apps) C(top) C(watch) \
 	H("Manage services") \
 	C(service_add) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
-	C(service_del) \
+	C(service_rollback) C(service_del) \
 	H("Manage applications") \
 	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(weight) C(unit) C(images) C(image_del) \
 	H("Migrate and checkpoint applications") \
@@ -103,7 +103,7 @@ struct netctl_command {
 	H("Configure VIPs, ports and settings") \
 	C(vip_add) C(vip_del) C(port_add) C(port_del) C(set) C(export) C(apply) \
 	H("Manage cluster membership") \
-	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) \
+	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) C(shutdown) \
 	H("Troubleshoot") \
 	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(version) C(help)
 /* clang-format on */
@@ -120,6 +120,7 @@ struct netctl {
 	const struct netctl_command *command;
 	bool json, pretty, help;
 	bool rolling;			    /* the command is a step of a rolling operation */
+	bool stale;			    /* netd has said that its tables may be out of date */
 	const char *group;		    /* show help for all commands that start with this word */
 	const char *arg[NETCTL_ARGS];	    /* NULL if not given */
 	const char *option[NETCTL_OPTIONS]; /* indexed like command->options; "" for a flag */
@@ -174,7 +175,11 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
 /* Like netctl_request() without a result. A netd that is too old to know the request counts as success. */
 int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
+/* The same with a result, which is NULL if netd does not know the request. */
+int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result);
 bool netctl_is_unknown_request(json_t *answer);
+/* Call before printing a result that comes from the local tables. netctl_show() does that itself. */
+void netctl_warn_if_stale(struct netctl *c);
 /* Print this progress message if the next request takes more than two seconds. */
 __attribute__((format(printf, 2, 3))) void netctl_slow(const struct netctl *c, const char *fmt, ...);
 /*

@@ -175,6 +175,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 	r = r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 	if (r == EXIT_OK)
 		*result = json_incref(json_object_get(answer, "result"));
+	c->stale |= field_true(answer, "stale");
 	json_decref(answer);
 	return r;
 }
@@ -186,7 +187,7 @@ bool netctl_is_unknown_request(json_t *answer)
 	       strstr(field_text(answer, "remedy"), "netctl version");
 }
 
-int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
+int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result)
 {
 	json_t *answer = NULL;
 	int r = call(c, cmd, args, NULL, &answer);
@@ -194,8 +195,25 @@ int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
 	r = r < 0				? netctl_no_answer(r)
 	    : netctl_is_unknown_request(answer) ? EXIT_OK
 						: netctl_status_of(answer);
+	*result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return r;
+}
+
+int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
+{
+	json_auto_t *result = NULL;
+
+	return netctl_request_if_known(c, cmd, args, &result);
+}
+
+void netctl_warn_if_stale(struct netctl *c)
+{
+	if (c->stale && !c->take)
+		fputs("netctl: this may be out of date, because this node has no quorum or is behind; see "
+		      "`netctl status`\n",
+		      stderr);
+	c->stale = false;
 }
 
 bool netctl_json(struct netctl *c, const json_t *result)
@@ -218,6 +236,7 @@ void netctl_flush(void)
 void netctl_show(struct netctl *c, const json_t *result, const struct table_column *columns, size_t n,
 		 const char *none)
 {
+	netctl_warn_if_stale(c);
 	if (netctl_json(c, result))
 		return;
 	if (json_array_size(result))

@@ -14,9 +14,14 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/units.h"
 #include "userland/tools/service_unit.h"
 
-#define SEE_HELP "see `netctl service add --help`"
+#define MIN_HEALTHY_MAX_MS 86400000
+#define MESSAGES_MAX	   4096
+#define NAME_LEN_MAX	   63
+#define DIGEST_LEN_MAX	   135 /* sha512 */
+#define SEE_HELP	   "see `netctl service add --help`"
 
 /* ---- the command line ---- */
 
@@ -36,13 +41,63 @@ static int set_variable(json_t *env, const char *text)
 	return EXIT_OK;
 }
 
+/* The list is sorted, so that the order of the options makes no difference. */
+static void add_after(json_t *definition, const char *names)
+{
+	_free_ char *copy = must(strdup(names));
+	json_t *after = json_incref(json_object_get(definition, "after")) ?: json_array();
+
+	json_object_set_new(definition, "after", after);
+	for (char *rest = copy, *name; (name = strsep(&rest, ","));) {
+		size_t at = 0;
+
+		while (at < json_array_size(after) &&
+		       strcmp(json_string_value(json_array_get(after, at)), name) < 0)
+			at++;
+		if (!field_contains(definition, "after", name))
+			json_array_insert_new(after, at, json_string(name));
+	}
+}
+
+static int set_min_healthy(json_t *definition, const char *text)
+{
+	const int64_t ms = units_ms(text, 1000);
+
+	if (ms < 0 || ms > MIN_HEALTHY_MAX_MS)
+		return print_error(EXIT_USAGE, "use a duration from 0 to 24h, such as 30s",
+				   "--min-healthy: bad value");
+	json_object_set_new(definition, "min_healthy_ms", json_integer(ms));
+	return EXIT_OK;
+}
+
+static int set_resolved(json_t *resolved, const char *text)
+{
+	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
+	const size_t len = strcspn(text, "=");
+	const char *value = text + len + (text[len] == '=');
+	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1);
+
+	if ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
+	    strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':'))
+		return print_error(EXIT_USAGE, "use home=NODE, node=NODE or digest=sha256:HEX",
+				   "--resolved: bad value");
+	json_object_setn_new(resolved, text, len, json_string(value));
+	return EXIT_OK;
+}
+
 static int take_own(json_t *args, const char *option, const char *value)
 {
 	json_t *definition = json_object_get(args, "definition"), *env = json_object_get(definition, "env");
 
 	if (!strcmp(option, "env"))
 		return set_variable(env, value);
-	if (!strcmp(option, "keep-env"))
+	if (!strcmp(option, "min-healthy"))
+		return set_min_healthy(definition, value);
+	if (!strcmp(option, "resolved"))
+		return set_resolved(json_object_get(args, option), value);
+	if (!strcmp(option, "after"))
+		add_after(definition, value);
+	else if (!strcmp(option, "keep-env"))
 		json_object_set_new(env, value, json_null());
 	else if (!strcmp(option, "env-file"))
 		json_array_append_new(json_object_get(definition, "env_files"), json_string(value));
@@ -99,6 +154,7 @@ int service_request_parse(struct netctl *c, json_t *args)
 
 	json_object_set_new(args, "definition", definition);
 	json_object_set_new(args, "instances", json_integer(1));
+	json_object_set_new(args, "resolved", json_object());
 	json_object_set_new(args, "name", json_string(c->arg[0]));
 	for (i = 0; i < NETCTL_OPTIONS; i++)
 		if (c->option[i])
@@ -135,21 +191,30 @@ static int run_describe(const char *name, int definition, int out, int messages)
 	return err ? -err : waitpid(pid, &status, 0) < 0 ? -errno : status;
 }
 
-/* Sets *description to a new reference. */
-static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
+/* Sets *description to a new reference, or to NULL if the definition is wrong. Returns as run_describe(). */
+static int ask_ssi_run(const char *name, json_t *definition, json_t **description, char text[MESSAGES_MAX])
 {
 	_close_ int in = memfd_create("definition", MFD_CLOEXEC), out = memfd_create("out", MFD_CLOEXEC);
 	_close_ int messages = memfd_create("messages", MFD_CLOEXEC);
-	char text[4096] = "";
 	int status = json_dumpfd(definition, in, 0) || lseek(in, 0, SEEK_SET)
 			     ? -errno
 			     : run_describe(name, in, out, messages);
 
-	if (status < 0 || pread(messages, text, sizeof(text) - 1, 0) < 0)
-		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
-				   strerror(status < 0 ? -status : errno));
+	if (status >= 0 && pread(messages, text, MESSAGES_MAX - 1, 0) < 0)
+		status = -errno;
 	lseek(out, 0, SEEK_SET);
 	*description = status ? NULL : json_loadfd(out, 0, NULL);
+	return status;
+}
+
+static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
+{
+	char text[MESSAGES_MAX] = "";
+	const int status = ask_ssi_run(name, definition, description, text);
+
+	if (status < 0)
+		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
+				   strerror(-status));
 	if (!*description)
 		return print_error(EXIT_USAGE, NULL, "service %s: %s", name,
 				   *text ? service_failure(text)
@@ -157,6 +222,40 @@ static int describe(struct netctl *c, const char *name, json_t *definition, json
 	if (!c->json && !c->take_args)
 		fputs(text, stderr);
 	return EXIT_OK;
+}
+
+static bool has_same(json_t *a, json_t *b, const char *key)
+{
+	return json_object_get(a, key) == json_object_get(b, key) ||
+	       json_equal(json_object_get(a, key), json_object_get(b, key));
+}
+
+/*
+ * Options that mean the same as the stored ones are replaced by those, so that the definition is unchanged. So are
+ * the resolved directories, because a path may be a link on this node and not on another one.
+ */
+static void keep_spelling(const char *name, json_t *definition, json_t *description, json_t *old)
+{
+	json_auto_t *stored = NULL;
+	char text[MESSAGES_MAX];
+
+	if (!old || !has_same(old, definition, "unit"))
+		return;
+	if (!has_same(old, definition, "options")) {
+		ask_ssi_run(name, old, &stored, text);
+		if (!has_same(stored, description, "meaning"))
+			return;
+	}
+	json_object_set(definition, "options", json_object_get(old, "options"));
+	json_object_set(description, "data", json_object_get(old, "data"));
+}
+
+static bool is_unchanged(json_t *definition, json_t *old)
+{
+	json_auto_t *stored = json_copy(old);
+
+	json_object_del(stored, "instances");
+	return json_equal(stored, definition);
 }
 
 /* ---- the environment ---- */
@@ -197,12 +296,13 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *old)
 	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
 	if (r == EXIT_OK) {
 		json_object_del(definition, "env_files");
+		keep_spelling(name, definition, description, old);
 		json_object_set(definition, "data", json_object_get(description, "data"));
 		json_object_set(definition, "volume", json_object_get(description, "volume"));
 		json_object_set(args, "rules", json_object_get(description, "rules"));
 		json_object_set(args, "share", json_object_get(description, "share"));
 	}
-	if (r == EXIT_OK && unit)
+	if (r == EXIT_OK && unit && !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, definition, field_text(json_object_get(args, "rules"), "nodes"),
 				      !old);
 	json_decref(description);

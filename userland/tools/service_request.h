@@ -7,7 +7,7 @@
 
 /*
  * Parses the words after the name, which mix the options of the command with those of ssi-run. Adds the
- * fields name, instances, stopped, no_wait and definition (lib/proto/service.h) to `args`, and sets c->json
+ * fields name, instances, stopped, no_wait, resolved and definition (lib/proto/service.h) to `args`, and sets c->json
  * and c->help. Variables of --keep-env get the value null. Returns 0, or an exit status after an error.
  */
 int service_request_parse(struct netctl *c, json_t *args);

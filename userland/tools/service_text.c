@@ -3,6 +3,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/words.h"
 
 static void add_pair(json_t *words, const char *option, json_t *value)
@@ -14,7 +15,8 @@ static void add_pair(json_t *words, const char *option, json_t *value)
 /* Appends the options that netctl itself interprets, except for the environment. */
 static void add_own_options(json_t *words, json_t *definition)
 {
-	json_t *unit = json_object_get(definition, "unit");
+	json_t *unit = json_object_get(definition, "unit"), *after = json_object_get(definition, "after");
+	const json_int_t ms = field_int(definition, "min_healthy_ms");
 
 	if (unit)
 		add_pair(words, "--unit", json_string(field_text(unit, "name")));
@@ -22,6 +24,11 @@ static void add_own_options(json_t *words, json_t *definition)
 		add_pair(words, "--instances", json_sprintf("%d", (int)field_int(definition, "instances")));
 	if (field_string(definition, "node"))
 		add_pair(words, "--node", json_string(field_text(definition, "node")));
+	for (size_t i = 0; i < json_array_size(after); i++)
+		add_pair(words, "--after", json_incref(json_array_get(after, i)));
+	if (json_object_get(definition, "min_healthy_ms"))
+		add_pair(words, "--min-healthy",
+			 ms % 1000 ? json_sprintf("%lldms", ms) : json_sprintf("%llds", ms / 1000));
 }
 
 json_t *service_words(json_t *row)
@@ -35,6 +42,8 @@ json_t *service_words(json_t *row)
 		json_array_append_new(words, json_string("--stopped"));
 	add_own_options(words, definition);
 	json_array_extend(words, json_object_get(definition, "options"));
+	json_object_foreach(json_object_get(row, "resolved"), name, value)
+		add_pair(words, "--resolved", json_sprintf("%s=%s", name, json_string_value(value) ?: ""));
 	json_object_foreach(json_object_get(definition, "env"), name, value)
 	{
 		if (json_is_string(value))
@@ -138,5 +147,34 @@ json_t *service_difference(json_t *from, json_t *to)
 
 	add_missing(difference, '-', from, to);
 	add_missing(difference, '+', to, from);
+	if (!json_array_size(difference) &&
+	    !json_equal(json_object_get(from, "options"), json_object_get(to, "options")))
+		json_array_append_new(difference, json_string("~ the order of the options"));
 	return difference;
+}
+
+/* ---- printing ---- */
+
+void service_warn_of_kills(json_t *result)
+{
+	json_t *text;
+	size_t i;
+
+	json_array_foreach(json_object_get(result, "killed"), i, text)
+		fprintf(stderr, "netctl: warning: %s; it may have lost data, so raise its --stop-timeout\n",
+			json_string_value(text) ?: "");
+}
+
+void service_print_indented(const char *text)
+{
+	_free_ char *copy = print_plain(must(strdup(text)), "\n");
+
+	for (char *rest = copy; rest && *rest;)
+		printf("  %s\n", strsep(&rest, "\n"));
+}
+
+void service_print_lines(json_t *lines)
+{
+	for (size_t i = 0; i < json_array_size(lines); i++)
+		service_print_indented(json_string_value(json_array_get(lines, i)));
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Shows the definition of a service (lib/proto/service.h) as netd returns it: with the field "instances", and
- * with null for the hidden values of the environment. The functions return new arrays of strings.
+ * with null for the hidden values of the environment. The arrays of strings are new.
  */
 #ifndef SSI_SERVICE_TEXT_H
 #define SSI_SERVICE_TEXT_H
@@ -14,5 +14,11 @@ json_t *service_words(json_t *row);
 json_t *service_lines(json_t *definition);
 /* Returns the lines that differ, with the prefix "- " or "+ ". They never show the value of a variable. */
 json_t *service_difference(json_t *from, json_t *to);
+
+/* These replace control characters. `lines` may be NULL. */
+void service_print_indented(const char *text);
+void service_print_lines(json_t *lines);
+/* Prints a warning for each instance in the field "killed" of a command's result. */
+void service_warn_of_kills(json_t *result);
 
 #endif

@@ -2,13 +2,91 @@
 /* Shell-like splitting and quoting of the lines that `netctl apply` reads and `netctl export` prints. */
 #include "userland/tools/words.h"
 
+#include <ctype.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define BLANKS " \t\r\n"
+#define BLANKS " \t\n"
 #define PLAIN  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+="
+
+/* ---- line endings ---- */
+
+/* Follows the quotes, escapes and comments of a text. */
+struct scan {
+	enum { IN_BLANKS, IN_WORD, IN_SINGLE, IN_DOUBLE, IN_COMMENT } place;
+	bool escaped;
+};
+
+/* Returns true if `c` ends a command. */
+static bool scan_next(struct scan *s, char c)
+{
+	if (s->escaped) {
+		s->escaped = false;
+		s->place = s->place == IN_BLANKS && c != '\n' ? IN_WORD : s->place;
+		return false;
+	}
+	if (s->place == IN_SINGLE || s->place == IN_DOUBLE) {
+		s->escaped = s->place == IN_DOUBLE && c == '\\';
+		s->place = c == (s->place == IN_SINGLE ? '\'' : '"') ? IN_WORD : s->place;
+		return false;
+	}
+	if (c == '\n')
+		s->place = IN_BLANKS;
+	else if (s->place == IN_COMMENT || (c == '#' && s->place == IN_BLANKS))
+		s->place = IN_COMMENT;
+	else if (c == '\\')
+		s->escaped = true;
+	else
+		s->place = c == '\''	       ? IN_SINGLE
+			   : c == '"'	       ? IN_DOUBLE
+			   : strchr(BLANKS, c) ? IN_BLANKS
+					       : IN_WORD;
+	return c == '\n';
+}
+
+static bool is_quoted(const struct scan *s)
+{
+	return s->place == IN_SINGLE || s->place == IN_DOUBLE;
+}
+
+/* Returns the first line ending outside quotes. */
+static const char *file_ending(const char *text)
+{
+	struct scan s = {0};
+
+	while (*text && (is_quoted(&s) || !strchr("\r\n", *text)))
+		scan_next(&s, *text++);
+	return *text != '\r' ? "\n" : text[1] == '\n' ? "\r\n" : "\r";
+}
+
+/* Between quotes, only the file's own ending is converted, because an exported value may contain any other. */
+void words_unify_endings(char *text)
+{
+	const char *ending = file_ending(text);
+	struct scan s = {0};
+	char *to = text;
+
+	for (const char *from = text; *from; to++) {
+		const char *match = is_quoted(&s) ? ending : strncmp(from, "\r\n", 2) ? "\r" : "\r\n";
+		const bool ends = !strncmp(from, match, strlen(match));
+
+		*to = ends ? '\n' : *from;
+		from += ends ? strlen(match) : 1;
+		scan_next(&s, *to);
+	}
+	*to = '\0';
+}
+
+/* ---- words ---- */
+
+/* Returns true if a shell would replace what begins at `at`, between double quotes. */
+static bool is_expansion(const char *at)
+{
+	return *at == '`' ||
+	       (*at == '$' && at[1] && (isalnum((unsigned char)at[1]) || strchr("_{([@*#?-$!", at[1])));
+}
 
 /*
  * Copy one word from *from to `to`, removing its quotes. Returns false for an unterminated quote or a shell
@@ -18,6 +96,9 @@ static bool take_word(char **from, char *to, const char **why)
 {
 	char quote = '\0', c;
 
+	*why = "a shell would replace this ~; write the whole path, or quote the word";
+	if (**from == '~')
+		return false;
 	for (; (c = **from) && (quote || !strchr(BLANKS, c)); ++*from) {
 		if (c == quote) {
 			quote = '\0';
@@ -25,8 +106,13 @@ static bool take_word(char **from, char *to, const char **why)
 			quote = c;
 		} else if (c == '\\' && quote != '\'' && (*from)[1] == '\n') {
 			++*from;
-		} else if (c == '\\' && quote != '\'' && (*from)[1]) {
+		} else if (c == '\\' && (*from)[1] &&
+			   (!quote || (quote == '"' && strchr("$`\"\\", (*from)[1])))) {
 			*to++ = *++*from;
+		} else if (quote == '"' && is_expansion(*from)) {
+			*why = "variables and commands are not expanded; use single quotes or a backslash "
+			       "for $ and `";
+			return false;
 		} else if (!quote && strchr("$`;&|<>()", c)) {
 			*why = "shell syntax is not supported; quote special characters";
 			return false;
@@ -64,18 +150,11 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 
 char *words_next_line(char **rest)
 {
-	char *line = *rest, *at, quote = '\0';
+	char *line = *rest, *at = line;
+	struct scan s = {0};
 
-	for (at = line; at && *at && (quote || *at != '\n'); at++) {
-		if (*at == quote)
-			quote = '\0';
-		else if (*at == '\\' && quote != '\'' && at[1])
-			at++;
-		else if (!quote && (*at == '"' || *at == '\''))
-			quote = *at;
-		else if (!quote && *at == '#' && (at == line || strchr(BLANKS, at[-1])))
-			at += strcspn(at, "\n") - 1;
-	}
+	while (at && *at && !scan_next(&s, *at))
+		at++;
 	*rest = at && *at ? at + 1 : NULL;
 	if (at)
 		*at = '\0';

@@ -5,9 +5,11 @@
 
 #define WORDS_MAX 4096
 
+/* Converts the CRLF or CR line endings of a whole file to LF, in place. */
+void words_unify_endings(char *text);
 /*
  * Split `line` in place and return the number of words, or -1 with *why set. Unquoted shell metacharacters
- * such as $, ` and ; are rejected.
+ * such as $, ` and ; are rejected, as is anything that a shell would expand between double quotes.
  */
 int words_split(char *line, const char *words[WORDS_MAX], const char **why);
 /* Like strsep() for lines, but a line continues while a quote is open or after a backslash. */

@@ -31,6 +31,7 @@ static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 
 	json_decref(rules);
 	rules = o->rules;
+	json_decref(o->given);
 	json_decref(settings);
 	settings = o->settings;
 	return result;

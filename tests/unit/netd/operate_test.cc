@@ -4,6 +4,9 @@
  * syntax of health checks.
  */
 #include <gtest/gtest.h>
+#include <optional>
+#include <random>
+#include <regex>
 
 #include <string>
 #include <vector>
@@ -48,6 +51,72 @@ TEST(Words, LinesContinueInQuotesAndAfterABackslash)
 	EXPECT_EQ(split(words_next_line(&rest)), (Words{"b", "c\nd", "ef"}));
 	EXPECT_EQ(split(words_next_line(&rest)), Words{"g"});
 	EXPECT_EQ(words_next_line(&rest), nullptr);
+}
+
+/* Returns the words of all commands, or nothing if a line is refused. */
+std::optional<Words> read_file(std::string text)
+{
+	char *rest = text.data(), *line;
+	Words all;
+
+	words_unify_endings(rest);
+	while ((line = words_next_line(&rest))) {
+		const char *words[WORDS_MAX], *why;
+		const int n = words_split(line, words, &why);
+
+		if (n < 0)
+			return std::nullopt;
+		all.insert(all.end(), words, words + n);
+	}
+	return all;
+}
+
+Words ask_shell(const std::string &arguments)
+{
+	setenv("ARGUMENTS", arguments.c_str(), 1);
+	FILE *out = popen("eval \"set -- $ARGUMENTS\"; for word; do printf '%s\\0' \"$word\"; done", "r");
+	Words words{""};
+
+	for (int c; (c = getc(out)) != EOF;)
+		if (c)
+			words.back() += (char)c;
+		else
+			words.emplace_back();
+	pclose(out);
+	words.pop_back();
+	return words;
+}
+
+TEST(Words, AnAcceptedLineMeansWhatItMeansInAShellWithAnyEnding)
+{
+	const char *pieces[] = {"a",	"d", " ", " ", "'",    "\"",   "\"", "\\",
+				"\\\\", "$", "#", "~", "\\\n", "'\n'", "`"};
+	std::mt19937 random(1);
+
+	for (int accepted = 0; accepted < 300;) {
+		std::string text;
+
+		for (int i = 0; i < 8; i++)
+			text += pieces[random() % std::size(pieces)];
+		text += " z\n";
+		std::string copy = text;
+		char *rest = copy.data();
+		const std::optional<Words> words = read_file(text);
+
+		words_next_line(&rest);
+		if (!words || !rest || *rest)
+			continue;
+		accepted++;
+		EXPECT_EQ(*words, ask_shell(text)) << text;
+		for (const char *ending : {"\r\n", "\r"})
+			EXPECT_EQ(read_file(std::regex_replace(text, std::regex("\n"), ending)), words)
+				<< text;
+	}
+}
+
+TEST(Words, AnExportedValueKeepsItsCarriageReturns)
+{
+	EXPECT_EQ(read_file("a 'b\r\nc\rd'\ne\n"), (Words{"a", "b\r\nc\rd", "e"}));
 }
 
 TEST(Words, QuotingRoundTrip)

@@ -28,6 +28,7 @@ struct Record {
 
 struct Tables {
 	service_value service = {};
+	uint64_t service_version = 0;
 	Record records[SLOTS];
 	uint32_t apps[SLOTS] = {}; /* the node that has the name */
 };
@@ -48,6 +49,7 @@ struct Node {
 	bool up = true, broken = false; /* broken: every start fails */
 	size_t applied = 0;
 	Slot slots[SLOTS];
+	bool drained = false; /* its instances cannot be restarted */
 };
 
 struct Write {
@@ -56,6 +58,7 @@ struct Write {
 	uint64_t expect;
 	Record record;
 	bool remove;
+	uint64_t service_version = 0; /* if not 0, the write also replaces this version of the service */
 };
 
 class Cluster {
@@ -87,6 +90,7 @@ class Cluster {
 	{
 		service_value &s = append().service;
 
+		log.back().service_version = log.size();
 		s.serial++;
 		if (restart || (goal == SERVICE_RUN && s.goal != SERVICE_RUN))
 			s.generation = s.serial;
@@ -220,9 +224,12 @@ class Cluster {
 		if (lost)
 			return;
 		if (tables().records[w.index].version == w.expect &&
+		    (!w.service_version || w.service_version == tables().service_version) &&
 		    (!w.record.owner || nodes[w.record.owner].up)) {
 			w.record.version = log.size() + 1;
 			append().records[w.index] = w.remove ? Record{} : w.record;
+			if (w.service_version)
+				log.back().service_version = log.size();
 		}
 		catch_up(w.from, log.size() - 1);
 	}
@@ -275,6 +282,21 @@ class Cluster {
 		submit(self, i, r, best, &v);
 	}
 
+	static enum instance_turn turn_of(const Tables &t, unsigned int i)
+	{
+		sibling all[SLOTS] = {};
+
+		for (unsigned int k = 0; k < SLOTS; k++) {
+			all[k].value = t.records[k].version ? &t.records[k].value : nullptr;
+			all[k].healthy = all[k].serves = t.apps[k] &&
+							 t.records[k].value.state == INSTANCE_RUNNING;
+		}
+		const enum instance_turn turn = i < t.service.instances ? instance_turn(&t.service, all, i)
+									: TURN_LATER;
+
+		return turn == TURN_IF_STABLE ? TURN_NOW : turn;
+	}
+
 	void decide(uint32_t node, unsigned int i)
 	{
 		const Tables t = log[nodes[node].applied];
@@ -303,11 +325,14 @@ class Cluster {
 		f.launch = s.launch;
 		f.ready = s.process.ready;
 		f.usable = true;
-		for (unsigned int other = 0; other < t.service.instances; other++)
-			f.held_up |= other != i && t.records[other].version &&
-				     instance_holds_up(&t.service, &t.records[other].value, i);
+		f.obstacle = nodes[node].drained ? "drained" : nullptr;
+		f.trial = TRIAL_PASSED;
+		f.turn = turn_of(t, i);
 		instance_decide(&f, &step);
-		if (step.action == ACT_WRITE || step.action == ACT_FAIL || step.action == ACT_REMOVE) {
+		if (step.action == ACT_REPLACE) {
+			submit(node, i, r, step.owner, &step.next);
+			writes.back().service_version = t.service_version;
+		} else if (step.action == ACT_WRITE || step.action == ACT_FAIL || step.action == ACT_REMOVE) {
 			submit(node, i, r, step.action == ACT_REMOVE ? 0 : step.owner,
 			       step.action == ACT_REMOVE ? nullptr : &step.next);
 		} else if (step.action == ACT_ASSIGN) {
@@ -394,6 +419,27 @@ TEST(ServiceModel, RollingRestartStopsOneInstanceAtATime)
 			}
 			ASSERT_EQ(c.serving(c.tables().service.generation), works ? SLOTS : 0);
 		}
+	}
+}
+
+TEST(ServiceModel, AnInstanceThatIsPassedOverDoesNotStopTogetherWithAnother)
+{
+	for (unsigned int seed = 1; seed <= 200; seed++) {
+		SCOPED_TRACE("seed " + std::to_string(seed));
+		Cluster c(seed);
+
+		c.command(SERVICE_RUN, SLOTS, true);
+		c.run(10000);
+		for (unsigned int i = 0; i < SLOTS; i++)
+			c.migrate(i, i + 1);
+		c.run(2000);
+		c.command(SERVICE_RUN, SLOTS, true);
+		for (int step = 0; step < 300; step++) {
+			c.nodes[c.any_node()].drained = step < 100 && c.chance(2);
+			c.tick(true);
+			ASSERT_GE(c.serving(), SLOTS - 1);
+		}
+		ASSERT_EQ(c.serving(c.tables().service.generation), SLOTS);
 	}
 }
 

@@ -9,22 +9,58 @@
  *            three fields above extend or replace it.
  *   node     only with --node: the node of the first start
  *   data     array: the resolved paths of the --data directories
+ *   volume   only with --volume: the name of the volume
+ *   after    only with --after: the sorted names of the services
+ *   min_healthy_ms  only with --min-healthy
  *
- * ssi-run reads a definition in two modes:
+ * For a start, netd adds these fields:
+ *
+ *   kept     the fields of netd/sets/kept_table.h, and "many_files" for a definition of release 0.3
+ *   carrier  true for the application of netd/services/carrier.c, which then has that key in its settings
+ *
+ * ssi-run reads a definition in three modes:
  *
  *   ssi-run --service APP    Starts the instance APP like `ssi-run --detach`, with the definition on stdin and
  *                            all messages on stdout. The supervisor leaves restarts to netd.
- *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env"}. "env" has
- *                            the variables of the files that the additional field "env_files" lists.
+ *   ssi-run --try APP        Does what precedes that start: looks up the user and the program, or gets the image.
+ *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env","meaning"}. "env"
+ *                            has the variables of the files that the additional field "env_files" lists.
+ *                            "meaning" is equal for options that differ only in their order or spelling.
  */
 #ifndef SSI_SERVICE_H
 #define SSI_SERVICE_H
 
+#include <jansson.h>
 #include <string.h>
 
 #define SERVICE_START_OPTION	"--service"
+#define SERVICE_TRY_OPTION	"--try"
+#define SERVICE_CARRIER		"carrier"
 #define SERVICE_DESCRIBE_OPTION "--describe"
 #define SERVICE_DESCRIBE_FD	3 /* has the definition, because stdin may be one of the files */
+
+/* Returns the last value of an option such as "--image", which may be abbreviated, or NULL. */
+static inline const char *service_option(json_t *definition, const char *option)
+{
+	json_t *words = json_object_get(definition, "options");
+	const char *value = NULL;
+
+	for (size_t i = 0; i < json_array_size(words); i++) {
+		const char *word = json_string_value(json_array_get(words, i)) ?: "";
+		const size_t len = strcspn(word, "=");
+
+		if (len > strlen("--x") && !strncmp(word, option, len))
+			value = word[len] ? word + len + 1 : json_string_value(json_array_get(words, ++i));
+	}
+	return value;
+}
+
+/* Removes the fields that only order the starts, so that a change of them restarts nothing. */
+static inline void service_remove_ordering(json_t *definition)
+{
+	json_object_del(definition, "after");
+	json_object_del(definition, "min_healthy_ms");
+}
 
 /* Returns the last line of ssi-run's messages, which names the cause of a failure. Modifies `messages`. */
 static inline const char *service_failure(char *messages)

@@ -39,6 +39,8 @@
  *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
  *              record was reconstructed and may be incomplete. An HTTPS check is in "https", and
  *              "what" then has a TCP check for older supervisors.
+ *   starting   true until the program has reported that it is ready, and --post has run. The event
+ *              "stage" has the new value.
  *   undecided  true if the application was killed while frozen for a migration. The supervisor
  *              waits for `thaw` (the application is dead) or `discard` (it runs elsewhere).
  *
@@ -377,6 +379,7 @@ enum supervisor_state {
 	X(SUPERVISOR_EVENT_UNRESTORED, "unrestored") \
 	X(SUPERVISOR_EVENT_STDIO_LOST, "stdio-lost") \
 	X(SUPERVISOR_EVENT_LOSS, "loss")             \
+	X(SUPERVISOR_EVENT_STAGE, "stage")           \
 	X(SUPERVISOR_EVENT_HEALTH, "health")
 
 enum supervisor_event {

@@ -5,6 +5,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "userland/lib/proto/history_file.h"
 #include "userland/lib/util/cleanup.h"
@@ -103,6 +104,13 @@ static void read_instance(struct tail *t, const char *path, size_t room, const c
 		read_file(t, older, room + HISTORY_LINE_MAX, prefix, after);
 }
 
+static bool disk_is_full(void)
+{
+	struct statvfs fs;
+
+	return statvfs(HISTORY_DIR, &fs) == 0 && (!fs.f_bavail || fs.f_flag & ST_RDONLY);
+}
+
 static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
@@ -127,7 +135,8 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 			      json_integer_value(after));
 	}
 	tail_trim(&t, field_int(request, "lines"));
-	peer_call_answer(call, json_pack("{so sI}", "lines", t.lines, "from", t.from));
+	peer_call_answer(call, json_pack("{so sI sb}", "lines", t.lines, "from", t.from, "full",
+					 found.gl_pathc && disk_is_full()));
 }
 
 /* ---- all nodes ---- */
@@ -148,7 +157,8 @@ static void on_histories(void *arg, json_t *answers)
 {
 	_free_ struct merge *m = arg;
 	json_int_t newest = field_int(m->cursor, NEWEST);
-	json_t *texts = json_array(), *answer, *line;
+	json_t *texts = json_array(), *full = json_array(), *answer, *line;
+	bool omitted = false; /* lines after the cursor, or any lines without one */
 	struct tail t = {json_array(), 0};
 	const char *node;
 	size_t i;
@@ -162,18 +172,23 @@ static void on_histories(void *arg, json_t *answers)
 			continue;
 		}
 		json_array_extend(t.lines, lines);
+		if (field_true(answer, "full"))
+			json_array_append_new(full, json_string(node));
 		t.from = field_int(answer, "from") > t.from ? field_int(answer, "from") : t.from;
 		if (!json_object_get(m->cursor, node))
 			advance_cursor(m->cursor, node, newest);
+		omitted |= field_int(answer, "from") > field_int(m->cursor, node) + 1;
 		advance_cursor(m->cursor, node, field_int(answer, "from") - 1);
 		advance_cursor(m->cursor, node, stamp_of(json_array_get(lines, json_array_size(lines) - 1)));
 		advance_cursor(m->cursor, NEWEST, field_int(m->cursor, node));
 	}
+	i = json_array_size(t.lines);
 	tail_trim(&t, m->lines);
+	omitted |= json_array_size(t.lines) < i;
 	json_array_foreach(t.lines, i, line) json_array_append(texts, json_array_get(line, 1));
 	json_decref(t.lines);
-	ctl_ok(m->request, json_pack("[{so ss so so}]", "lines", texts, "state", "service", "cursor",
-				     m->cursor, "missing", m->missing));
+	ctl_ok(m->request, json_pack("[{so ss so so so sb}]", "lines", texts, "state", "service", "cursor",
+				     m->cursor, "missing", m->missing, "full", full, "omitted", omitted));
 }
 
 static void add_if_down(void *missing, const struct member_node *node)

@@ -12,7 +12,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/sets/kept_table.h"
 
 #define WRITE_MS 2000 /* give up after this long without a quorum */
 
@@ -35,6 +35,8 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 	if (v.share == w->share)
 		return KDDM_NO_CHANGE;
 	v.share = w->share;
+	if (apps_keeps_changes(w->netd, &v))
+		kept_set(b, &w->netd->sets, w->app, "weight", json_integer(w->share - 1));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 

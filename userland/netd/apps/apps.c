@@ -12,6 +12,7 @@
 
 #include "app_cgroup.h"
 #include "app_health.h"
+#include "app_strays.h"
 #include "app_weight.h"
 #include "constraints.h"
 #include "freeze_cmd.h"
@@ -26,6 +27,7 @@
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/host/store/layer_sweep.h"
 
@@ -39,6 +41,11 @@ bool apps_settled(const struct netd *n)
 struct supervisors *apps_supervisors(struct apps *a)
 {
 	return a->supervisors;
+}
+
+bool apps_keeps_changes(struct netd *n, const struct app_value *v)
+{
+	return v->flags & APP_SERVICE && member_all_have_level(n->member, LEVEL_0_4);
 }
 
 void apps_say(struct netd *n, const char *name, const char *text)
@@ -368,6 +375,7 @@ int apps_start(struct netd *n, const struct apps_events *events)
 		return err;
 	starts_start(n);
 	constraints_start(n);
+	app_strays_start(n->loop);
 	err = apps_cmd_start(n) ?: data_start(n);
 	if (err < 0)
 		return err;
@@ -381,6 +389,7 @@ void apps_stop(struct netd *n)
 	supervisors_stop(n->apps->supervisors);
 	starts_stop(n);
 	data_stop();
+	app_strays_stop();
 	free(n->apps);
 	n->apps = NULL;
 }

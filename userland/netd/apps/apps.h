@@ -80,6 +80,8 @@ void apps_lost(struct netd *n, const char *name, uint32_t node);
  */
 bool apps_started_here(struct netd *n, const char *name, struct app_value *out);
 struct supervisors *apps_supervisors(struct apps *a);
+/* Returns true if a change of the application's weight or rules must also go to the table `kept`. */
+bool apps_keeps_changes(struct netd *n, const struct app_value *v);
 
 /*
  * Returns the application's home node, whose localhost the application sees wherever it runs. This is the

@@ -18,6 +18,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/kept_table.h"
 
 #define WAIT_MS 2000 /* for the other nodes, and for a quorum */
 
@@ -185,6 +186,15 @@ static json_t *rules_row(struct netd *n, const char *app, const struct app_value
 	return row;
 }
 
+static void keep_rules(struct change *c, struct kddm_batch *b)
+{
+	json_auto_t *kept = kept_get(&c->netd->sets, c->app);
+	json_t *rules = json_copy(json_object_get(kept, "rules")) ?: json_object();
+
+	json_object_update(rules, c->rules);
+	kept_set(b, &c->netd->sets, c->app, "rules", rules);
+}
+
 static int change_fill(void *arg, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
@@ -205,6 +215,8 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	app_rules_parse(c->rules, &v.rules);
 	if (!memcmp(&was, &v.rules, sizeof(was)))
 		return KDDM_NO_CHANGE;
+	if (c->request && apps_keeps_changes(c->netd, &v))
+		keep_rules(c, b);
 	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 

@@ -27,6 +27,7 @@
 #include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
 
@@ -414,7 +415,7 @@ static void start_claim(struct start *s)
 		start_step(s, START_POSTPONED);
 		return;
 	}
-	if (may_wait(s) && member_drained(n->member, member_self(n->member))) {
+	if (may_wait(s) && member_refuses_apps(n->member, member_self(n->member))) {
 		bool tell = s->restart && s->state == START_AWAITS_HELLO;
 
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
@@ -526,12 +527,12 @@ static void on_client_closed(void *arg)
 
 /* ---- app-start ---------------------------------------------------------------------------- */
 
-static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby)
+static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby, bool carrier)
 {
 	const struct start_facts f = {
 		.standby = standby,
 		.witness = member_witness(n->member, member_self(n->member)),
-		.drained = member_drained(n->member, member_self(n->member)),
+		.drained = !carrier && member_refuses_apps(n->member, member_self(n->member)),
 		.pending = start_find(n, name),
 	};
 
@@ -543,9 +544,14 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 			 "this node is a witness and does not run applications");
 		break;
 	case START_ON_DRAINED:
-		ctl_fail(r, SUPERVISOR_DRAINED,
-			 "start it on another node, or run `netctl resume` on this node first",
-			 "%s: this node is drained", name);
+		if (member_is_shut_down(n->member))
+			ctl_fail(r, SUPERVISOR_DRAINED,
+				 "boot the nodes again, or run `netctl shutdown --cancel`",
+				 "%s: the cluster is shut down", name);
+		else
+			ctl_fail(r, SUPERVISOR_DRAINED,
+				 "start it on another node, or run `netctl resume` on this node first",
+				 "%s: this node is drained", name);
 		break;
 	case START_TWICE:
 		ctl_fail(r, CTL_FAILED, "wait for that start to finish, or choose another name with --name",
@@ -559,7 +565,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
 	return apps_settled(n) && !rules->job && !field_true(args, "service") && !field_true(args, "again") &&
-	       !field_true(args, "waited") && !constraints_nodes_exist(n, r, rules);
+	       !field_true(args, "waited") && !field_true(args, "carrier") &&
+	       !constraints_nodes_exist(n, r, rules);
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
@@ -624,7 +631,8 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
 		return;
 	}
-	if (refuse_start(n, r, name, standby || again) || refuse_nodes(n, r, args, &value.rules))
+	if (refuse_start(n, r, name, standby || again, field_true(args, "carrier")) ||
+	    refuse_nodes(n, r, args, &value.rules))
 		return;
 	/* the home node was set on the first node, or before `streams` was changed */
 	if (again && localhost_mode(n) == STREAMS_STAY)

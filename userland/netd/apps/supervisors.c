@@ -327,10 +327,11 @@ static int supervisor_line(struct supervisor *k, json_t *line)
 		return -EPROTO;
 	o = json_object_get(line, "event");
 	if (o) {
-		if (json_object_get(o, "state"))
-			json_object_set(k->hello, "state", json_object_get(o, "state"));
-		if (json_object_get(o, "health"))
-			json_object_set(k->hello, "health", json_object_get(o, "health"));
+		static const char *const kept[] = {"state", "health", "starting"};
+
+		for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+			if (json_object_get(o, kept[i]))
+				json_object_set(k->hello, kept[i], json_object_get(o, kept[i]));
 		parse_status(k);
 		k->all->events->event(
 			k->all->arg, k,

@@ -44,8 +44,8 @@ json_t *restart_refuse(struct netd *n)
 {
 	const char *why = datapath_error(n->datapath);
 
-	if (!why && member_drained(n->member, member_self(n->member)))
-		why = "this node is drained";
+	if (!why && member_refuses_apps(n->member, member_self(n->member)))
+		why = "this node is drained, or the cluster is shut down";
 	return why ? answer_error("restore the checkpoint on another node", "%s", why) : NULL;
 }
 

@@ -5,7 +5,8 @@
  *   -> {"cmd":"ports","args":{"node":"n2"}}
  *   <- {"event":{…}}                      zero or more: progress, live events, {"waiting":"quorum"}
  *   <- {"part":[…]}                       zero or more: the first objects of a long result
- *   <- {"result":[…]}                     last line on success: an array of objects
+ *   <- {"result":[…]}                     last line on success: an array of objects, and
+ *                                         "stale":true if this node's tables may be out of date
  *   <- {"error":"…","code":N,"remedy":"…"}  last line on failure; N is netctl's exit status
  *
  * Each connection carries one command. A client that closes or half-closes its end
@@ -120,6 +121,7 @@ void ctl_quorum(struct ctl *c);
 struct ctl_gate {
 	bool (*member)(void *arg);
 	bool (*quorum)(void *arg);
+	bool (*stale)(void *arg); /* optional: the tables may lack changes */
 };
 void ctl_set_gate(struct ctl *c, const struct ctl_gate *gate, void *arg);
 /* `cmd` must stay valid forever. Registering a name again replaces its handler. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "member_shutdown.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/objects.h"
 
@@ -44,6 +45,11 @@ bool member_drained(struct member *m, uint32_t node)
 		return false;
 	format_incarnation(life, info);
 	return mark_is(m, node, ALWAYS) || mark_is(m, node, life);
+}
+
+bool member_refuses_apps(struct member *m, uint32_t node)
+{
+	return member_drained(m, node) || member_is_shut_down(m);
 }
 
 bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)

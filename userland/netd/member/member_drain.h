@@ -12,6 +12,8 @@
 #include "member.h"
 
 bool member_drained(struct member *m, uint32_t node);
+/* Returns true if the node is drained or the cluster is shut down. */
+bool member_refuses_apps(struct member *m, uint32_t node);
 
 /*
  * Drain the node; with `until_boot`, only until it reboots. Returns false without calling `done` if the

@@ -156,6 +156,7 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 	case SUPERVISOR_EVENT_LOSS:
 		losses_add(app, event);
 		break;
+	case SUPERVISOR_EVENT_STAGE:
 	case SUPERVISOR_EVENT_HEALTH:
 	case SUPERVISOR_EVENT_UNPAUSED:
 	case SUPERVISOR_EVENT_UNKNOWN:

@@ -89,7 +89,7 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 
 	snprintf(node->name, sizeof(node->name), "%s", info->name);
 	node->number = info->number;
-	node->closed = (info->flags & NODE_AWAY) || member_drained(n->member, info->number) ||
+	node->closed = (info->flags & NODE_AWAY) || member_refuses_apps(n->member, info->number) ||
 		       links_cut_off(n->datapath, info->number);
 	node->cpus = (unsigned int)field_number(sample, "cpus");
 	node->memory_total = (uint64_t)field_number(sample, "memory_total");

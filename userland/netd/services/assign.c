@@ -6,6 +6,7 @@
 #include "services_int.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -14,7 +15,6 @@
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/util/json_fields.h"
 
-#define WHY_SIZE     sizeof(((struct instance_value *)NULL)->waits)
 #define UNKNOWN_NODE (NODES_MAX + 1)
 
 /* One choice at a time, so that each sees the previous ones. */
@@ -45,6 +45,10 @@ uint32_t assign_recorded_node(struct netd *n, const char *name, json_t *definiti
 /* Returns the end of a sentence that says why the node cannot start the service, or NULL. */
 static const char *node_refusal(struct netd *n, const struct service_value *service, uint32_t node)
 {
+	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+
+	if (info && info->state == NODE_LEFT)
+		return "has left the cluster; see `netctl data revert` and `netctl data forget`";
 	if (!member_alive(n->member, node))
 		return "is not up";
 	if (member_drained(n->member, node))
@@ -73,30 +77,76 @@ static uint32_t volume_node(struct netd *n, const struct service_value *service,
 		       : v->owner.node;
 }
 
-/* Returns the only node on which a service with data can start, or 0 for a service without data. */
-static uint32_t data_node_of(struct netd *n, const char *name, const struct kddm_object *service)
+uint32_t assign_data_node(struct netd *n, const struct kddm_object *service)
 {
-	const struct service_value *v = service->value;
-	json_t *definition;
+	struct service_value v = *(const struct service_value *)service->value;
+	json_auto_t *definition = v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_definition(service)
+									    : NULL;
+	char name[APP_NAME_MAX];
 	uint32_t node;
 
-	if (!(v->flags & (SERVICE_DATA | SERVICE_VOLUME)))
+	if (!definition)
 		return 0;
-	definition = service_definition(service);
-	node = v->flags & SERVICE_VOLUME ? volume_node(n, v, field_text(definition, "volume"))
-					 : assign_recorded_node(n, name, definition);
-	json_decref(definition);
-	return node ?: v->first_node;
+	service_name(service, name);
+	v = kept_rules(n, service, name);
+	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, field_text(definition, "volume"))
+					: assign_recorded_node(n, name, definition);
+	return node ?: v.first_node;
 }
 
 bool assign_usable(struct netd *n, const struct instance *i, const struct kddm_object *service, uint32_t node)
 {
-	const struct service_value *v = service->value;
-	uint32_t data_node = data_node_of(n, i->service, service);
-	bool name_fits = !strchr(i->value.app, '@') == !(v->flags & SERVICE_SHARED);
+	const struct service_value v = kept_rules(n, service, i->value.app);
+	uint32_t data_node = assign_data_node(n, service);
+	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
 
-	return name_fits && !node_refusal(n, v, node) &&
+	return name_fits && !node_refusal(n, &v, node) &&
 	       (data_node ? data_node == node : !links_cut_off(n->datapath, node));
+}
+
+static bool refuses_data(struct netd *n, const struct service_value *service, uint32_t node,
+			 char why[WHY_SIZE])
+{
+	const char *refusal = node ? node_refusal(n, service, node) : NULL;
+
+	if (refusal)
+		snprintf(why, WHY_SIZE, "its data is on node %s, which %s", member_name(n->member, node),
+			 refusal);
+	return refusal;
+}
+
+static bool has_room(struct netd *n, const struct instance *i, const struct service_value *service,
+		     uint32_t node)
+{
+	if (node_refusal(n, service, node) || member_witness(n->member, node) ||
+	    links_cut_off(n->datapath, node))
+		return false;
+	for (unsigned int index = 0; index < service->instances; index++) {
+		const struct kddm_object *other = instance_find(&n->sets, i->service, index);
+
+		if (other && index != i->value.index && other->owner == node)
+			return false;
+	}
+	return constraints_check(n, i->value.app, &service->rules, RULES_START, node, 0) == RULES_ALLOW;
+}
+
+uint32_t assign_next_node(struct netd *n, const struct instance *i, const struct kddm_object *service,
+			  uint32_t node, char why[WHY_SIZE])
+{
+	const struct service_value v = kept_rules(n, service, i->value.app);
+	const uint32_t data_node = assign_data_node(n, service);
+
+	if (data_node)
+		return refuses_data(n, &v, data_node, why) ? 0 : data_node;
+	if (has_room(n, i, &v, node))
+		return node;
+	for (uint32_t other = 1; other <= NODES_MAX; other++)
+		if (has_room(n, i, &v, other))
+			return other;
+	snprintf(why, WHY_SIZE, "node %s %s, and no other node can start the instance",
+		 member_name(n->member, node),
+		 node_refusal(n, &v, node) ?: "has lost a link or is excluded by --apart");
+	return 0;
 }
 
 /* ---- the names of backends ---- */
@@ -143,14 +193,15 @@ static bool name_backend(struct netd *n, const struct instance *i, uint32_t node
 /* ---- the result ---- */
 
 static void write_waiting(struct netd *n, const struct instance *i, const struct service_value *service,
-			  const char *why)
+			  const char *why, bool ordered)
 {
 	struct instance_value v = i->value;
 
 	instance_wait(&v, service, why);
+	v.ordered = ordered;
 	v.since_ms = *i->value.waits ? v.since_ms : (uint64_t)realtime_ms();
 	if (i->version == KDDM_ABSENT || memcmp(&v, &i->value, sizeof(v)))
-		instance_write(n, i, &v, 0);
+		instance_write(n, i, &v, 0, NULL);
 }
 
 static void write_assigned(struct netd *n, const struct instance *i, const struct service_value *service,
@@ -161,12 +212,12 @@ static void write_assigned(struct netd *n, const struct instance *i, const struc
 	if (!(service->flags & SERVICE_SHARED)) {
 		strcpy(v.app, i->service);
 	} else if (!name_backend(n, i, node, v.app)) {
-		write_waiting(n, i, service, "each name of the form NAME@NODE is in use or too long");
+		write_waiting(n, i, service, "each name of the form NAME@NODE is in use or too long", false);
 		return;
 	}
 	log_info("service %s is assigned to %s", v.app, member_name(n->member, node));
 	instance_assign(&v, service, node, (uint64_t)realtime_ms());
-	instance_write(n, i, &v, node);
+	instance_write(n, i, &v, node, NULL);
 }
 
 /* ---- the planner's choice ---- */
@@ -191,7 +242,7 @@ static uint32_t preferred_node(void)
 {
 	const struct instance *i = &choice.instance;
 
-	return i->version == KDDM_ABSENT && !i->value.index ? choice.service.first_node : 0;
+	return !i->value.generation && !i->value.index ? choice.service.first_node : 0;
 }
 
 static void adjust(void *arg, struct plan *p)
@@ -223,7 +274,8 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		write_waiting(n, &choice.instance, &choice.service,
 			      choice.instance.value.index || choice.service.instances > 1
 				      ? "no permitted node is up, undrained and without another instance"
-				      : "no permitted node is up and undrained");
+				      : "no permitted node is up and undrained",
+			      false);
 	choice.pending = false;
 	if (choice.delayed)
 		services_wake(0);
@@ -244,21 +296,22 @@ static void choose(void)
 bool assign_instance(struct netd *n, const struct instance *i)
 {
 	const struct kddm_object *obj = service_find(&n->sets, i->service);
-	const struct service_value *service = obj->value;
-	uint32_t data_node = data_node_of(n, i->service, obj);
+	const struct service_value with_rules = kept_rules(n, obj, i->value.app), *service = &with_rules;
+	uint32_t data_node = assign_data_node(n, obj);
 	char why[WHY_SIZE];
 	struct app_value app;
 
 	if (choice.pending)
 		return false;
-	if (!(service->flags & SERVICE_SHARED) && objects_app(&n->sets, i->service, &app, NULL)) {
+	if (order_of(n, i->service, why) != ORDER_GO) {
+		write_waiting(n, i, service, why, true);
+	} else if (!(service->flags & SERVICE_SHARED) && objects_app(&n->sets, i->service, &app, NULL)) {
 		snprintf(why, sizeof(why), "another application with its name is running on %s",
 			 member_name(n->member, app.node));
-		write_waiting(n, i, service, why);
-	} else if (data_node && node_refusal(n, service, data_node)) {
-		snprintf(why, sizeof(why), "its data is on node %s, which %s",
-			 member_name(n->member, data_node), node_refusal(n, service, data_node));
-		write_waiting(n, i, service, why);
+		write_waiting(n, i, service, carrier_is_likely(&app) ? "its data is being migrated" : why,
+			      carrier_is_likely(&app));
+	} else if (refuses_data(n, service, data_node, why)) {
+		write_waiting(n, i, service, why, false);
 	} else if (data_node) {
 		write_assigned(n, i, service, data_node);
 	} else {

@@ -18,18 +18,46 @@ bool instance_outdated(const struct service_value *service, const struct instanc
 	return v->generation != service->generation;
 }
 
-/*
- * Instances restart in the order of their indexes, and only while all others are running. One that had no
- * node before the restart does not count, because it may never get one.
- */
-bool instance_holds_up(const struct service_value *service, const struct instance_value *other,
-		       unsigned int index)
+/* Instances that get no clients restart first, and otherwise the lower index does. */
+static bool holds_up(const struct service_value *service, const struct sibling *other,
+		     const struct sibling *own)
 {
-	bool outdated = instance_outdated(service, other);
+	const struct instance_value *v = other->value;
+	const bool is_stuck = v && *v->waits && v->serial == service->serial;
 
-	if (other->state == INSTANCE_RUNNING)
-		return outdated && other->index < index;
-	return other->state != INSTANCE_UNPLACED || !outdated;
+	if (!v || !instance_outdated(service, v))
+		return !other->healthy;
+	if (v->state != INSTANCE_RUNNING)
+		return !is_stuck;
+	return !is_stuck && (other->serves != own->serves ? own->serves : other < own);
+}
+
+enum instance_turn instance_turn(const struct service_value *service, const struct sibling *all,
+				 unsigned int index)
+{
+	bool is_last = all[index].serves && service->instances > 1, follows = false;
+
+	for (const struct sibling *other = all; other < all + service->instances; other++) {
+		if (other == all + index)
+			continue;
+		if (holds_up(service, other, all + index))
+			return TURN_LATER;
+		is_last &= !other->serves;
+		follows |= !instance_outdated(service, other->value);
+	}
+	return is_last ? TURN_NEVER : follows ? TURN_IF_STABLE : TURN_NOW;
+}
+
+/* Among healthy instances, an outdated one is worth less, because it would have to restart. */
+int instance_worth(const struct service_value *service, const struct sibling *s)
+{
+	const struct instance_value *v = s->value;
+
+	if (!v)
+		return 0;
+	if (s->healthy)
+		return 4 + 2 * s->serves + !instance_outdated(service, v);
+	return v->state == INSTANCE_UNPLACED ? 1 : v->failures || v->state == INSTANCE_STOPPING ? 2 : 3;
 }
 
 /* `since_ms` may come from another node's clock, or the clock may have been set back. */
@@ -51,6 +79,7 @@ static void enter(struct instance_value *v, enum instance_state state, uint64_t 
 {
 	v->state = (uint8_t)state;
 	v->since_ms = now_ms;
+	v->ordered = false;
 	memset(v->waits, 0, sizeof(v->waits));
 }
 
@@ -82,6 +111,7 @@ void instance_assign(struct instance_value *v, const struct service_value *servi
 void instance_wait(struct instance_value *v, const struct service_value *service, const char *why)
 {
 	adopt_serial(v, service);
+	v->ordered = false;
 	memset(v->waits, 0, sizeof(v->waits));
 	snprintf(v->waits, sizeof(v->waits), "%s", why);
 }
@@ -116,6 +146,33 @@ static enum instance_action restart(const struct instance_facts *f, struct insta
 	return ACT_WRITE;
 }
 
+/* Records why a running instance is not restarted, or "". */
+static enum instance_action explain(const struct instance_facts *f, struct instance_step *step,
+				    const char *why)
+{
+	const struct instance_value *v = f->instance;
+
+	if (!strncmp(v->waits, why, sizeof(v->waits) - 1) && (!*why || v->serial == f->service->serial))
+		return ACT_NOTHING;
+	instance_wait(&step->next, f->service, why);
+	return ACT_WRITE;
+}
+
+/* A working instance is stopped only if it can be started again, and if the others can take its clients. */
+static enum instance_action decide_outdated(const struct instance_facts *f, struct instance_step *step)
+{
+	if (f->obstacle)
+		return explain(f, step, f->obstacle);
+	if (f->trial != TRIAL_PASSED)
+		return f->trial == TRIAL_DUE ? ACT_TRY : ACT_NOTHING;
+	if (f->turn == TURN_NEVER)
+		return explain(f, step, "no other instance can serve its clients meanwhile");
+	if (f->turn != TURN_NOW)
+		return explain(f, step, "");
+	change(f, step, INSTANCE_STOPPING);
+	return ACT_REPLACE;
+}
+
 /* The application runs on this node. */
 static enum instance_action decide_running(const struct instance_facts *f, struct instance_step *step)
 {
@@ -127,12 +184,13 @@ static enum instance_action decide_running(const struct instance_facts *f, struc
 		return ACT_WRITE;
 	if (v->state == INSTANCE_STOPPING)
 		return ACT_STOP;
-	if (!instance_wanted(f->service, v->index) ||
-	    (instance_outdated(f->service, v) && !(v->state == INSTANCE_RUNNING && f->held_up)))
+	if (!instance_wanted(f->service, v->index) || f->halted)
+		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
+	if (v->state == INSTANCE_RUNNING)
+		return instance_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
+	if (instance_outdated(f->service, v) || f->wrong_image)
 		return change(f, step, INSTANCE_STOPPING);
-	if (v->state == INSTANCE_STARTING && f->ready && f->launch != LAUNCH_RUNS)
-		return change(f, step, INSTANCE_RUNNING);
-	return ACT_NOTHING;
+	return f->ready && f->launch != LAUNCH_RUNS ? change(f, step, INSTANCE_RUNNING) : ACT_NOTHING;
 }
 
 static enum instance_action decide_backoff(const struct instance_facts *f, struct instance_step *step)
@@ -159,11 +217,15 @@ static enum instance_action decide_absent(const struct instance_facts *f, struct
 		     (v->state == INSTANCE_STARTING && f->launch == LAUNCH_OVER);
 
 	if (f->launch == LAUNCH_RUNS)
-		return !wanted || instance_outdated(f->service, v) ? ACT_CANCEL : ACT_NOTHING;
+		return !wanted || f->halted || instance_outdated(f->service, v) ? ACT_CANCEL : ACT_NOTHING;
 	if (ended && f->supervised && !f->name_taken)
 		return ACT_NOTHING;
+	if (v->state == INSTANCE_STOPPING && f->killed)
+		return ACT_FAIL;
 	if (!wanted)
 		return ACT_REMOVE;
+	if (f->halted)
+		return change(f, step, INSTANCE_UNPLACED);
 	if (v->state == INSTANCE_STOPPING || instance_outdated(f->service, v))
 		return restart(f, step);
 	if (ended)

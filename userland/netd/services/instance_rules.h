@@ -21,6 +21,24 @@ enum launch_state {
 	LAUNCH_OVER, /* it has failed or succeeded, or the application has exited here */
 };
 
+/* The state of the check whether the service's definition can start on this node. */
+enum trial_state { TRIAL_DUE, TRIAL_RUNS, TRIAL_PASSED };
+
+/* Whether a rolling restart may stop an instance. */
+enum instance_turn {
+	TURN_NOW,
+	TURN_IF_STABLE, /* once the instances that were restarted before have stayed healthy for some time */
+	TURN_LATER,
+	TURN_NEVER, /* no other instance serves clients, and none is about to */
+};
+
+/* One instance of a service, as the others see it. */
+struct sibling {
+	const struct instance_value *value; /* NULL if the leader has not created it yet */
+	bool healthy;			    /* it is running, and its health check does not fail */
+	bool serves;			    /* it is healthy, and gets new clients */
+};
+
 struct instance_facts {
 	const struct service_value *service; /* NULL if it was deleted */
 	const struct instance_value *instance;
@@ -32,18 +50,27 @@ struct instance_facts {
 	bool name_taken;   /* it exists, and was not started for a service */
 	/* The remaining facts are about this node, and are needed only if it is the owner. */
 	enum launch_state launch;
-	bool ready;	 /* the application accepts clients */
-	bool supervised; /* a supervisor has the name, and may still be writing its log */
-	bool usable;	 /* the instance may be started here */
-	bool held_up;	 /* instance_holds_up() is true for another instance */
+	bool ready;	  /* the application accepts clients */
+	bool supervised;  /* a supervisor has the name, and may still be writing its log */
+	bool usable;	  /* the instance may be started here */
+	bool halted;	  /* the cluster is shut down, or a service that this one starts after is stopped */
+	bool needed;	  /* the whole service stops, and services that start after it are still running */
+	bool killed;	  /* the stop timeout has ended the application, and the record does not say so yet */
+	bool wrong_image; /* another instance has resolved the image differently */
+	/* For a running instance that is outdated: */
+	const char *obstacle; /* why it could not be started again, or NULL */
+	enum trial_state trial;
+	enum instance_turn turn;
 };
 
 enum instance_action {
 	ACT_NOTHING,
-	ACT_WRITE,  /* store `next` with `owner`, unless the record has changed */
-	ACT_FAIL,   /* like ACT_WRITE, after filling in `next.last` */
+	ACT_WRITE, /* store `next` with `owner`, unless the record has changed */
+	ACT_FAIL,  /* like ACT_WRITE, after filling in `next.last` */
+	ACT_REPLACE, /* like ACT_WRITE, but fails if another instance has done the same or the service has changed */
 	ACT_REMOVE, /* remove the record, unless it has changed */
 	ACT_ASSIGN, /* find a node, and use instance_assign() or instance_wait() */
+	ACT_TRY,    /* check whether the definition can start */
 	ACT_LAUNCH,
 	ACT_CANCEL, /* kill the ssi-run that has not claimed the name yet */
 	ACT_STOP,   /* ask the supervisor to stop the application */
@@ -61,9 +88,11 @@ void instance_decide(const struct instance_facts *f, struct instance_step *step)
 bool instance_wanted(const struct service_value *service, unsigned int index);
 /* Returns true if the instance was started before the last restart or change of the definition. */
 bool instance_outdated(const struct service_value *service, const struct instance_value *v);
-/* Returns true if a rolling restart must leave the instance `index` running because of `other`. */
-bool instance_holds_up(const struct service_value *service, const struct instance_value *other,
-		       unsigned int index);
+/* `all` has one element for each wanted instance. */
+enum instance_turn instance_turn(const struct service_value *service, const struct sibling *all,
+				 unsigned int index);
+/* When the number of instances is lowered, those with the highest values stay. */
+int instance_worth(const struct service_value *service, const struct sibling *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
 uint64_t instance_backoff_left(const struct instance_value *v, uint64_t now_ms);
 
@@ -73,7 +102,7 @@ static inline uint64_t instance_node_bit(uint32_t node)
 	return 1ULL << node % 64;
 }
 
-/* Update an instance for which the leader has found `node`, or no node because of `why`. */
+/* Update an instance for which the leader has found `node`, or that has to wait because of `why`. */
 void instance_assign(struct instance_value *v, const struct service_value *service, uint32_t node,
 		     uint64_t now_ms);
 void instance_wait(struct instance_value *v, const struct service_value *service, const char *why);

@@ -112,10 +112,10 @@ static bool is_crowded(struct netd *n)
 
 void launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
 {
-	const struct service_value *v = service->value;
 	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
+	_free_ char *definition = l ? kept_definition(n, service, app) : NULL;
 	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app, NULL},
-				  .input = (const char *)service->value + v->text_at,
+				  .input = definition,
 				  .output = SPAWN_CAPTURE,
 				  .done = on_launched,
 				  .arg = l};
@@ -154,7 +154,7 @@ bool launch_is_ready(struct netd *n, const char *app, const struct app_value *v)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 
-	if (!k || v->state == APP_STARTING)
+	if (!k || v->state == APP_STARTING || field_true(supervisor_hello(k), "starting"))
 		return false;
 	if (json_object_get(supervisor_hello(k), "health") &&
 	    (v->flags & (APP_CHECKED | APP_FAILING)) != APP_CHECKED)
@@ -177,12 +177,22 @@ void services_app_exited(struct supervisor *k, json_t *event)
 	if (!l)
 		return;
 	l->has_run = true;
+	l->end.time_ms = (uint64_t)realtime_ms();
+	if (field_true(event, "stop_timeout"))
+		strcpy(l->end.why, "it had not exited within its stop timeout");
 	l->end.kind = field_true(event, "oom") ? END_OOM : sig ? END_SIGNAL : END_STATUS;
 	l->end.code = (uint8_t)(sig ?: field_int(event, "status"));
 	if (l->end.kind == END_STATUS && l->end.code == RUN_FAILED && status->health == SUPERVISOR_FAILS) {
 		l->end.kind = END_UNHEALTHY;
 		copy_text(l->end.why, sizeof(l->end.why), status->health_why);
 	}
+}
+
+bool launch_was_killed(const struct instance_value *v)
+{
+	const struct launch *l = *link_of(v->app);
+
+	return l && l->end.kind == END_SIGNAL && *l->end.why && l->end.time_ms != v->last.time_ms;
 }
 
 /* Keeps as many of the last lines as fit. */
@@ -210,6 +220,7 @@ void launch_describe_end(const char *app, struct instance_exit *last)
 
 	last->kind = END_UNKNOWN;
 	if (l && l->end.kind != END_NONE) {
+		last->time_ms = l->end.time_ms ?: last->time_ms;
 		last->kind = l->end.kind;
 		last->code = l->end.code;
 		strcpy(last->why, l->end.why);

@@ -10,7 +10,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/sets/kept_table.h"
 
 __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 {
@@ -32,6 +33,8 @@ char *service_exit_text(struct netd *n, const struct instance_exit *last)
 	case END_STATUS:
 		return format("exited with status %u on %s", last->code, node);
 	case END_SIGNAL:
+		if (*last->why)
+			return format("was killed on %s, because %s", node, last->why);
 		return format("was killed by signal %u (%s) on %s", last->code, strsignal(last->code), node);
 	case END_OOM:
 		return format("was killed by the kernel's OOM killer on %s", node);
@@ -53,7 +56,9 @@ char *service_failure_text(struct netd *n, const struct instance_value *v)
 	_free_ char *end = NULL;
 
 	if (*v->waits)
-		return format("is waiting: %s", v->waits);
+		return format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
+							   : "is waiting: %s",
+			      v->waits);
 	end = service_exit_text(n, &v->last);
 	if (!*line || v->last.kind == END_UNHEALTHY)
 		return take_ptr(end);
@@ -76,16 +81,54 @@ bool service_has_instances(struct netd *n, const char *name, unsigned int first)
 	return false;
 }
 
+/* ---- instances that were killed at the end of their stop timeout ---- */
+
+#define KILLS_MAX 1000
+
+static json_t *kills; /* the last ones: [{"service","text"}] */
+static size_t kills_total;
+
+void service_kills_add(struct netd *n, const struct instance_value *v)
+{
+	_free_ char *text = service_exit_text(n, &v->last);
+
+	kills = kills ?: json_array();
+	if (json_array_size(kills) == KILLS_MAX)
+		json_array_remove(kills, 0);
+	kills_total += !json_array_append_new(
+		kills, json_pack("{ss# so}", "service", v->app, (int)strcspn(v->app, "@"), "text",
+				 json_sprintf("%s %s", v->app, text ?: "was killed")));
+}
+
+size_t service_kills_mark(void)
+{
+	return kills_total;
+}
+
+json_t *service_kills_since(size_t mark, json_t *services)
+{
+	json_t *texts = json_array(), *kill;
+	size_t i;
+
+	json_array_foreach(kills, i, kill)
+	{
+		if (kills_total - json_array_size(kills) + i >= mark &&
+		    (!services || json_object_get(services, field_text(kill, "service"))))
+			json_array_append(texts, json_object_get(kill, "text"));
+	}
+	return texts;
+}
+
 /* ---- rows ---- */
 
 static bool has_failed(const struct instance_value *v)
 {
-	return v->state != INSTANCE_RUNNING && v->state != INSTANCE_STOPPING && (v->failures || *v->waits);
+	return *v->waits || (v->state != INSTANCE_RUNNING && v->state != INSTANCE_STOPPING && v->failures);
 }
 
 static const char *instance_state_name(const struct instance_value *v)
 {
-	if (has_failed(v))
+	if (has_failed(v) && v->state != INSTANCE_RUNNING)
 		return *v->waits ? "waiting" : "failing";
 	return v->state == INSTANCE_RUNNING    ? "running"
 	       : v->state == INSTANCE_STOPPING ? "stopping"
@@ -144,10 +187,12 @@ static void count_instance(struct tally *t, json_t *row)
 		t->worst = row;
 }
 
-static const char *service_state_name(const struct service_value *v, const struct tally *t)
+static const char *service_state_name(const struct service_value *v, const struct tally *t, bool halted)
 {
 	if (v->goal != SERVICE_RUN)
 		return json_array_size(t->instances) ? "stopping" : "stopped";
+	if (halted && json_array_size(t->nodes))
+		return "stopping";
 	if (t->worst)
 		return t->running ? "degraded" : field_text(t->worst, "state");
 	return t->running >= v->instances && !t->outdated ? "running" : "starting";
@@ -164,12 +209,13 @@ json_t *service_json(struct netd *n, const struct kddm_object *service)
 	for (unsigned int i = 0; i < v->instances || instance_find(&n->sets, name, i); i++)
 		if (instance_find(&n->sets, name, i))
 			count_instance(&t, instance_json(n, v, instance_find(&n->sets, name, i)));
-	return json_pack("{ss ss si si so si sO* so so*}", "service", name, "state",
-			 service_state_name(v, &t), "running", t.running, "wanted",
-			 v->goal == SERVICE_RUN ? v->instances : 0, "nodes", t.nodes, "restarts", t.restarts,
-			 "reason", v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL,
-			 "instances", t.instances, "stale",
-			 member_status(n->member) == MEMBER_LIVE ? NULL : json_true());
+	return json_pack(
+		"{ss ss si si so si sO* so so* ss*}", "service", name, "state",
+		service_state_name(v, &t, order_of(n, name, NULL) == ORDER_HALT), "running", t.running,
+		"wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes", t.nodes, "restarts", t.restarts,
+		"reason", v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
+		t.instances, "stale", member_is_current(n->member) ? NULL : json_true(), "data_node",
+		v->flags & SERVICE_DATA ? member_name(n->member, assign_data_node(n, service)) : NULL);
 }
 
 void service_problems(struct netd *n, json_t *problems)
@@ -177,6 +223,13 @@ void service_problems(struct netd *n, json_t *problems)
 	const struct kddm_object *obj, *service;
 	char name[APP_NAME_MAX];
 
+	if (member_is_shut_down(n->member)) {
+		json_array_append_new(
+			problems, json_pack("{ss ss ss}", "severity", "warning", "problem",
+					    "the cluster is shut down: it starts no applications", "remedy",
+					    "boot the nodes again, or run `netctl shutdown --cancel`"));
+		return;
+	}
 	kddm_for_each(n->sets.services, obj)
 	{
 		const struct instance_value *v = obj->value;
@@ -226,7 +279,12 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 {
 	const struct service_value *v = service->value;
 	json_t *row = service_json(n, service), *definition = service_definition(service);
+	json_auto_t *kept = kept_get(&n->sets, field_text(row, "service"));
 
+	json_object_set_new(row, "resolved",
+			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
+				      field_string(json_object_get(kept, "image"), "digest"), "node",
+				      json_object_get(row, "data_node")));
 	if (!secrets) {
 		hide_secrets(definition);
 		hide_secrets(json_object_get(definition, "unit"));

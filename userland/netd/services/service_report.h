@@ -27,4 +27,10 @@ char *service_failure_text(struct netd *n, const struct instance_value *v);
 
 void service_report_start(struct netd *n);
 
+/* Records an instance that was killed at the end of its stop timeout. Every node sees each such change of a record. */
+void service_kills_add(struct netd *n, const struct instance_value *v);
+size_t service_kills_mark(void);
+/* Returns a new array of sentences about the kills after `mark`. `services` is NULL, or an object with the names to report. */
+json_t *service_kills_since(size_t mark, json_t *services);
+
 #endif

@@ -5,6 +5,7 @@
  */
 #include "services.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,11 +17,15 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/host/beat.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/sets/kept_table.h"
 
-#define RETRY_MS   1000 /* between searches for a node, and between requests to stop */
-#define WRITES_MAX 32
+#define RETRY_MS    1000 /* between searches for a node, and between requests to stop */
+#define WRITES_MAX  32
+#define REDIRECT_MS 3000 /* how long a stopping backend may still get new clients */
+#define POLL_MS	    20
 
 struct write {
 	char service[APP_NAME_MAX]; /* "" if the slot is free */
@@ -46,6 +51,7 @@ struct pass {
 	bool interrupted; /* an assignment had to be put off */
 	json_t *known;	  /* {APP: true} for the local applications that have a record */
 	json_t *stopping;
+	char why[WHY_SIZE]; /* the obstacle of the current instance */
 };
 
 static void examine_all(uv_timer_t *t);
@@ -77,18 +83,20 @@ static void on_written(void *arg, const struct kddm_result *result)
 }
 
 /* If all slots are in use, the end of a write leads to the same decision again. */
-void instance_write(struct netd *n, const struct instance *i, const struct instance_value *v, uint32_t owner)
+void instance_write(struct netd *n, const struct instance *i, const struct instance_value *v, uint32_t owner,
+		    struct kddm_batch *with)
 {
+	struct kddm_batch *b = with ?: kddm_batch_new(n->kddm, true);
 	struct write *w = find_write("", 0);
 	char key[INSTANCE_KEY_SIZE];
-	struct kddm_batch *b;
 
-	if (!w)
+	if (!w) {
+		kddm_batch_free(b);
 		return;
+	}
 	*w = (struct write){.owner = owner, .value = v ? *v : i->value};
 	strcpy(w->service, i->service);
 	instance_key(i->service, i->value.index, key);
-	b = kddm_batch_new(n->kddm, true);
 	if (v)
 		kddm_grab(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version, owner);
 	else
@@ -117,31 +125,40 @@ void instances_each(struct netd *n, instance_fn *fn, void *arg)
 
 /* ---- one instance ---- */
 
-static bool is_held_up(struct netd *n, const struct instance *i, const struct service_value *service)
+static void add_running_facts(struct pass *p, const struct instance *i, const struct kddm_object *service,
+			      const struct app_value *app, struct instance_facts *f)
 {
-	for (unsigned int index = 0; index < service->instances; index++) {
-		const struct kddm_object *other = instance_find(&n->sets, i->service, index);
+	const struct instance_value *v = &i->value;
+	struct netd *n = p->netd;
+	enum kept_state kept;
 
-		if (other && index != i->value.index &&
-		    instance_holds_up(service, other->value, i->value.index))
-			return true;
+	if (f->halted || !instance_wanted(f->service, v->index)) {
+		f->needed = (f->halted || f->service->goal != SERVICE_RUN) &&
+			    order_dependents_run(n, i->service);
+	} else if (instance_outdated(f->service, v)) {
+		if (v->state == INSTANCE_RUNNING)
+			rolling_facts(n, i, service, f, p->why);
+	} else if (supervisors_find(apps_supervisors(n->apps), v->app)) {
+		kept = kept_store(n, i, app);
+		f->wrong_image = kept == KEPT_OTHER_IMAGE;
+		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
+			   launch_is_ready(n, v->app, app);
 	}
-	return false;
 }
 
 static void add_local_facts(struct pass *p, const struct instance *i, const struct kddm_object *service,
 			    const struct app_value *app, struct instance_facts *f)
 {
-	const struct instance_value *v = &i->value;
 	struct netd *n = p->netd;
+	const enum order order = order_of(n, i->service, NULL);
 
+	f->halted = order == ORDER_HALT;
 	if (!f->app_node) {
-		f->supervised = supervisors_find(apps_supervisors(n->apps), v->app);
-		f->usable = service && assign_usable(n, i, service, p->self);
-	} else if (v->state == INSTANCE_STARTING) {
-		f->ready = f->app_node == p->self && launch_is_ready(n, v->app, app);
-	} else if (service && instance_outdated(service->value, v)) {
-		f->held_up = is_held_up(n, i, service->value);
+		f->supervised = supervisors_find(apps_supervisors(n->apps), i->value.app);
+		f->usable = service && order == ORDER_GO && assign_usable(n, i, service, p->self);
+		f->killed = launch_was_killed(&i->value);
+	} else if (service && f->app_node == p->self && i->value.state != INSTANCE_STOPPING) {
+		add_running_facts(p, i, service, app, f);
 	}
 }
 
@@ -161,12 +178,45 @@ static void stop_app(struct pass *p, const char *app)
 	services_wake(RETRY_MS);
 }
 
+/* Clients that reach a server after it has stopped accepting would be reset when it exits. */
+static void stop_instance(struct pass *p, const struct instance_value *v)
+{
+	struct app_value app;
+
+	if (!json_object_get(services.stopping, v->app) && objects_app(&p->netd->sets, v->app, &app, NULL) &&
+	    app.share == 1 && llabs(realtime_ms() - (int64_t)v->since_ms) < REDIRECT_MS &&
+	    claims_group_connections(p->netd->claims, v->app) == -EBUSY)
+		services_wake(POLL_MS);
+	else
+		stop_app(p, v->app);
+}
+
 static void try_assign(struct pass *p, const struct instance *i, const struct service_value *service)
 {
 	if (*i->value.waits)
 		services_wake(RETRY_MS);
-	if (!*i->value.waits || i->value.serial != service->serial || p->retry)
+	if (!*i->value.waits || i->value.ordered || i->value.serial != service->serial || p->retry)
 		p->interrupted |= !assign_instance(p->netd, i);
+}
+
+/* If a service that is not running gets a --data directory, that directory is on the node where it has stopped. */
+static void write_step(struct pass *p, const struct instance *i, const struct kddm_object *service,
+		       const struct instance_step *step)
+{
+	const struct service_value *v = service ? service->value : NULL;
+	const bool removes = step->action == ACT_REMOVE, is_shared = v && v->flags & SERVICE_SHARED;
+	struct netd *n = p->netd;
+	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
+
+	if (step->action == ACT_REPLACE)
+		rolling_guard(n, b, i, service);
+	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
+	    order_of(n, i->service, NULL) != ORDER_HALT)
+		rolling_redirect(n, b, i, v);
+	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
+	    v->goal != SERVICE_DELETE && !is_shared && kept_is_usable(n))
+		kept_set(b, &n->sets, i->service, "node", json_string(member_self_name(n->member)));
+	instance_write(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
 }
 
 static void record_failure(struct pass *p, const struct instance *i, struct instance_step *step)
@@ -178,7 +228,7 @@ static void record_failure(struct pass *p, const struct instance *i, struct inst
 	launch_describe_end(i->value.app, last);
 	text = service_exit_text(p->netd, last);
 	log_warn("service %s %s", i->value.app, text ?: "failed");
-	instance_write(p->netd, i, &step->next, step->owner);
+	instance_write(p->netd, i, &step->next, step->owner, NULL);
 }
 
 static void carry_out(struct pass *p, const struct instance *i, const struct kddm_object *service,
@@ -190,16 +240,18 @@ static void carry_out(struct pass *p, const struct instance *i, const struct kdd
 	case ACT_NOTHING:
 		break;
 	case ACT_WRITE:
-		instance_write(p->netd, i, &step->next, step->owner);
+	case ACT_REPLACE:
+	case ACT_REMOVE:
+		write_step(p, i, service, step);
 		break;
 	case ACT_FAIL:
 		record_failure(p, i, step);
 		break;
-	case ACT_REMOVE:
-		instance_write(p->netd, i, NULL, 0);
-		break;
 	case ACT_ASSIGN:
 		try_assign(p, i, service->value);
+		break;
+	case ACT_TRY:
+		rolling_try(p->netd, i->value.app, service);
 		break;
 	case ACT_LAUNCH:
 		launch_begin(p->netd, i->value.app, service);
@@ -208,7 +260,7 @@ static void carry_out(struct pass *p, const struct instance *i, const struct kdd
 		launch_cancel(i->value.app);
 		break;
 	case ACT_STOP:
-		stop_app(p, i->value.app);
+		stop_instance(p, &i->value);
 	}
 }
 
@@ -228,8 +280,6 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	if (f.app_node == p->self)
 		json_object_set_new(p->known, v->app, json_true());
 	service_name(obj, i.service);
-	if (find_write(i.service, v->index) || !find_write("", 0))
-		return;
 	i.version = obj->version;
 	i.value = *v;
 	service = service_find(&p->netd->sets, i.service);
@@ -239,6 +289,8 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	f.launch = launch_state(v->app);
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);
+	if (find_write(i.service, v->index) || !find_write("", 0))
+		return;
 	instance_decide(&f, &step);
 	carry_out(p, &i, service, &step);
 }
@@ -272,17 +324,21 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 }
 
 /* A start that an earlier netd had begun may claim its name after the instance was removed. */
-static void stop_orphans(struct pass *p)
+static void stop_other_apps(struct pass *p)
 {
+	const bool is_shut_down = member_is_shut_down(p->netd->member);
 	const struct kddm_object *obj;
 	char name[APP_NAME_MAX];
+	struct app_value v;
 
 	kddm_for_each(p->netd->sets.apps, obj)
 	{
-		if (obj->owner != p->self || !(((const struct app_value *)obj->value)->flags & APP_SERVICE))
+		if (obj->owner != p->self)
 			continue;
 		objects_name(obj, name);
-		if (!json_object_get(p->known, name))
+		object_read(obj, &v, sizeof(v));
+		if (v.flags & APP_SERVICE ? !json_object_get(p->known, name)
+					  : is_shut_down || carrier_is_abandoned(p->netd, name, &v))
 			stop_app(p, name);
 	}
 }
@@ -304,7 +360,12 @@ static void examine_tables(struct netd *n)
 		else if (p.leader)
 			examine_service(&p, obj);
 	}
-	stop_orphans(&p);
+	stop_other_apps(&p);
+	rolling_sweep();
+	if (p.leader) {
+		kept_prune(n);
+		shutdown_examine(n);
+	}
 	if (p.retry && !p.interrupted)
 		services.retry_ms = uv_now(n->loop) + RETRY_MS;
 	json_decref(p.known);
@@ -318,14 +379,14 @@ static void examine_all(uv_timer_t *t)
 
 	if (apps_settled(n) && member_status(n->member) == MEMBER_LIVE)
 		examine_tables(n);
-	else if (kddm_count(n->sets.services))
+	else if (kddm_count(n->sets.services) || member_is_shut_down(n->member))
 		services_wake(RETRY_MS / 10);
-	service_cmd_settle(n);
+	service_wait_settle(n);
 }
 
 /* ---- events ---- */
 
-void services_supervisor_gone(void)
+void services_supervisor_changed(void)
 {
 	services_wake(0);
 }
@@ -342,7 +403,25 @@ static void on_updated(void *arg, const struct kddm_object *old, const struct kd
 
 static void on_reset(void *arg)
 {
+	order_forget();
 	services_wake(0);
+}
+
+static bool key_begins(const struct kddm_object *obj, const char *text)
+{
+	return obj->key_len >= strlen(text) && !memcmp(obj->key, text, strlen(text));
+}
+
+/* The table `conf` also has the queue of jobs, which changes often. The end of an upgrade makes `kept` usable. */
+static void on_setting(void *arg, const struct kddm_object *obj)
+{
+	if (key_begins(obj, MEMBER_SHUTDOWN_KEY) || key_begins(obj, "drain/") || key_begins(obj, "level/"))
+		services_wake(0);
+}
+
+static void on_setting_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	on_setting(arg, obj);
 }
 
 /*
@@ -354,8 +433,13 @@ static void on_service_updated(void *arg, const struct kddm_object *old, const s
 	const struct instance_value *was = old->value, *is = obj ? obj->value : NULL;
 
 	services_wake(0);
-	if (service_is_definition(old))
+	if (service_is_definition(old)) {
+		order_forget();
 		return;
+	}
+	if (is && is->state == INSTANCE_STOPPING && is->last.time_ms != was->last.time_ms &&
+	    !strcmp(is->app, was->app))
+		service_kills_add(arg, is);
 	if (is && obj->owner == member_self(((struct netd *)arg)->member) &&
 	    (is->state == INSTANCE_RUNNING || is->since_ms == was->since_ms))
 		launch_forget_start(was->app);
@@ -366,7 +450,9 @@ static void on_service_updated(void *arg, const struct kddm_object *old, const s
 static void on_service_inserted(void *arg, const struct kddm_object *obj)
 {
 	services_wake(0);
-	if (!service_is_definition(obj))
+	if (service_is_definition(obj))
+		order_forget();
+	else
 		launch_forget(((const struct instance_value *)obj->value)->app);
 }
 
@@ -394,6 +480,11 @@ int services_start(struct netd *n)
 					       .reset = on_reset};
 	static const struct kddm_linker other = {
 		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
+	static const struct kddm_linker settings = {
+		.insert = on_setting, .update = on_setting_updated, .reset = on_reset};
+	struct kddm_set *const watched[] = {n->sets.apps, n->sets.volumes, n->sets.kept,
+					    kddm_set_by_id(n->kddm, NODES_TYPE_ID)};
+	int err;
 
 	services.netd = n;
 	uv_timer_init(n->loop, &services.timer);
@@ -401,7 +492,11 @@ int services_start(struct netd *n)
 	services.beat = (struct beat){.every_ms = RETRY_MS / 2, .due = on_beat, .arg = n};
 	beat_start(&services.beat);
 	service_report_start(n);
-	return service_cmd_start(n) ?: node_files_start(n) ?: kddm_link(n->sets.services, &own, n) ?: kddm_link(n->sets.apps, &other, n) ?: kddm_link(n->sets.volumes, &other, n) ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &other, n);
+	kept_start(n);
+	err = service_cmd_start(n) ?: rolling_start(n) ?: carrier_start(n) ?: shutdown_start(n) ?: node_files_start(n);
+	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
+		err = kddm_link(watched[i], &other, n);
+	return err ?: kddm_link(n->sets.services, &own, n) ?: kddm_link(kddm_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
 }
 
 void services_stop(struct netd *n)
@@ -409,7 +504,9 @@ void services_stop(struct netd *n)
 	services.netd = NULL;
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
-	service_cmd_stop();
+	service_wait_stop();
 	launch_stop();
+	rolling_sweep();
+	kept_stop();
 	node_files_stop();
 }

@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Keeps the declared instances of all services running. Commands: services and service-*. */
+/* Keeps the declared instances of all services running. Commands: services, service-* and shutdown. */
 #ifndef SSI_SERVICES_H
 #define SSI_SERVICES_H
 
 #include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
 
+struct ctl_request;
 struct netd;
 struct supervisor;
 
 int services_start(struct netd *n);
 void services_stop(struct netd *n);
 
-/* Report that a local application has exited, and that its supervisor is gone. */
+/* Report that a local application has exited, and that a supervisor has come, gone or become ready. */
 void services_app_exited(struct supervisor *k, json_t *event);
-void services_supervisor_gone(void);
+void services_supervisor_changed(void);
+/* Fails the request and returns true if `node` has the data of a service. */
+bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
 
 #endif

@@ -6,6 +6,7 @@
 #include "kddm_core.h"
 #include "kddm_retry.h"
 #include "kddm_write.h"
+#include "objects.h"
 #include "userland/lib/util/cleanup.h"
 
 struct writing {
@@ -69,4 +70,46 @@ void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg)
 	if (write->limit_ms)
 		w->retry.until_ms = kddm_now_ms(k) + write->limit_ms;
 	submit(w);
+}
+
+/* ---- catching up ---- */
+
+#define CATCH_UP_MS 15000
+
+struct catch_up {
+	struct kddm *k;
+	void (*done)(void *arg, int status);
+	void *arg;
+	uint64_t until_ms;
+};
+
+static void on_caught_up(void *arg, const struct kddm_result *result);
+
+/* The entry removes a setting that never exists. */
+static void submit_nothing(struct catch_up *c)
+{
+	struct kddm_batch *b = kddm_batch_new(c->k, true);
+
+	kddm_remove(b, kddm_set_by_id(c->k, OBJECT_CONF), "/", 1, KDDM_ANY);
+	kddm_submit(b, on_caught_up, c);
+}
+
+static void on_caught_up(void *arg, const struct kddm_result *result)
+{
+	struct catch_up *c = arg;
+
+	if (is_retryable(result->status) && kddm_now_ms(c->k) < c->until_ms) {
+		submit_nothing(c);
+		return;
+	}
+	c->done(c->arg, is_retryable(result->status) ? -EAGAIN : result->status);
+	free(c);
+}
+
+void kddm_catch_up(struct kddm *k, void (*done)(void *arg, int status), void *arg)
+{
+	struct catch_up *c = must(malloc(sizeof(*c)));
+
+	*c = (struct catch_up){k, done, arg, kddm_now_ms(k) + CATCH_UP_MS};
+	submit_nothing(c);
 }

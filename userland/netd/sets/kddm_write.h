@@ -43,4 +43,10 @@ struct kddm_write {
 /* `write` must stay valid until `done` is called. */
 void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg);
 
+/*
+ * Calls `done` once this node has applied every change that was committed before this call, at the cost of one log entry.
+ * `status` is 0, -EAGAIN without a quorum, or -ENOTCONN.
+ */
+void kddm_catch_up(struct kddm *k, void (*done)(void *arg, int status), void *arg);
+
 #endif

@@ -9,6 +9,7 @@
 
 #include "data_table.h"
 #include "nodes.h"
+#include "kept_table.h"
 #include "service_table.h"
 
 #include <errno.h>
@@ -307,5 +308,7 @@ int objects_register(struct kddm *k, struct objects *out)
 		err = kddm_set_register(k, &services_type, &out->services);
 	if (!err)
 		err = kddm_set_register(k, &volumes_type, &out->volumes);
+	if (!err)
+		err = kddm_set_register(k, &kept_type, &out->kept);
 	return err;
 }

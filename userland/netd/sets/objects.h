@@ -31,6 +31,7 @@ enum object_type {
 	OBJECT_DATA = 22,     /* data_table.h */
 	OBJECT_SERVICES = 23, /* service_table.h */
 	OBJECT_VOLUMES = 24,  /* volume_table.h */
+	OBJECT_KEPT = 25,     /* kept_table.h */
 };
 
 #define APP_NAME_MAX  64 /* including the NUL */
@@ -199,7 +200,7 @@ struct flow_value {
 void object_read(const struct kddm_object *obj, void *dst, size_t size);
 
 struct objects {
-	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes;
+	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */

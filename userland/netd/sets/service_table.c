@@ -52,7 +52,7 @@ const struct kddm_object *instance_find(const struct objects *sets, const char *
 	return kddm_find(sets->services, key, strlen(key));
 }
 
-static bool definition_valid(const struct service_value *v, size_t len)
+bool service_definition_valid(const struct service_value *v, size_t len)
 {
 	return len > sizeof(*v) && v->text_at >= sizeof(*v) && v->text_at < len &&
 	       !((const char *)v)[len - 1] && v->goal >= SERVICE_RUN && v->goal <= SERVICE_DELETE &&
@@ -73,7 +73,8 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 
 	if (!name || name >= APP_NAME_MAX || key_len >= INSTANCE_KEY_SIZE || memchr(key, 0, key_len))
 		return false;
-	return name == key_len ? definition_valid(value, value_len) : instance_valid(value, value_len);
+	return name == key_len ? service_definition_valid(value, value_len)
+			       : instance_valid(value, value_len);
 }
 
 /* The rule of `apps` has run already, so an application that is still there has migrated. */

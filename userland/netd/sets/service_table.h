@@ -4,7 +4,8 @@
  *
  *   NAME        a service: what the administrator has declared. Only commands change it. It has no owner.
  *   NAME/INDEX  one instance of that service. Its owner is the node that runs it or must start it, and only
- *               that node changes it. The leader assigns an instance without an owner.
+ *               that node changes its state. The leader assigns an instance without an owner. A command that
+ *               lowers the number of instances gives the lowest indexes to those that are to stay.
  *
  * An instance runs as an application with a fixed name, so the `apps` table ensures that it runs only once.
  */
@@ -18,9 +19,11 @@
 
 enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 
-#define SERVICE_SHARED 0x01 /* the instances are backends of load-balanced ports */
-#define SERVICE_DATA   0x02 /* the service has --data directories */
-#define SERVICE_VOLUME 0x04
+#define SERVICE_SHARED	      0x01 /* the instances are backends of load-balanced ports */
+#define SERVICE_DATA	      0x02 /* the service has --data directories */
+#define SERVICE_VOLUME	      0x04
+#define SERVICE_AFTER	      0x08
+#define SERVICE_DEFAULT_FILES 0x10 /* a definition of release 0.3 keeps its higher limit for open files */
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_value {
@@ -47,7 +50,7 @@ enum instance_state {
 enum instance_end {
 	END_NONE,
 	END_STATUS, /* `code` is the exit status */
-	END_SIGNAL, /* `code` is the signal */
+	END_SIGNAL, /* `code` is the signal; `why` is set if the stop timeout had ended */
 	END_OOM,
 	END_UNHEALTHY, /* `why` is the result of the last health check */
 	END_START,     /* ssi-run failed with the status `code` and the message `why` */
@@ -55,7 +58,7 @@ enum instance_end {
 	END_UNKNOWN,   /* the supervisor was killed, or netd was down */
 };
 
-/* The last time that an instance ended without being asked to. */
+/* The last time that an instance ended without being asked to, or had to be killed. */
 struct instance_exit {
 	uint64_t time_ms; /* Unix time; 0 for END_NODE */
 	uint16_t node;
@@ -74,15 +77,17 @@ struct instance_value {
 	uint32_t failures;   /* consecutive ones */
 	uint32_t restarts;   /* unrequested ones, since the service was last stopped */
 	uint16_t index;
-	uint8_t state; /* enum instance_state */
-	uint8_t pad[5];
+	uint8_t state;	 /* enum instance_state */
+	uint8_t ordered; /* `waits` is about --after, a shutdown or a carrier */
+	uint8_t pad[4];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
-	char waits[256];	/* INSTANCE_UNPLACED: why the leader found no node, or "" */
+	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */
 	struct instance_exit last;
 };
 
 extern const struct kddm_type services_type;
 
+bool service_definition_valid(const struct service_value *v, size_t len);
 bool service_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service. It contains secrets. */
 struct json_t *service_definition(const struct kddm_object *obj);

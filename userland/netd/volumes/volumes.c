@@ -96,6 +96,19 @@ static bool tables_are_current(struct netd *n)
 	return n && apps_settled(n) && member_status(n->member) >= MEMBER_LIVE;
 }
 
+bool volumes_any_mounted(struct netd *n)
+{
+	const struct kddm_object *obj;
+	struct volume_facts f;
+
+	kddm_for_each(n->sets.volumes, obj)
+	{
+		if (volume_local(volume_of(obj), &f) && f.mounted)
+			return true;
+	}
+	return false;
+}
+
 struct volume_local *volume_local(const struct volume_value *v, struct volume_facts *f)
 {
 	struct volume_local *l =

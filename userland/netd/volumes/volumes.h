@@ -55,6 +55,8 @@ bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t no
 /* Returns the rows of `netctl volumes`. */
 json_t *volumes_json(struct netd *n);
 void volumes_problems(struct netd *n, json_t *list);
+/* Returns true if this node has a volume mounted. */
+bool volumes_any_mounted(struct netd *n);
 /* Fails the request and returns true if a volume depends on `node`. */
 bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
 

@@ -14,6 +14,7 @@
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 
@@ -72,9 +73,12 @@ static bool was_out_of_memory(void)
 void exit_cause_report(int status, json_t *event)
 {
 	int sig = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-	bool oom = sig == SIGKILL && run.state != RUN_MOVED && was_out_of_memory();
+	bool late = sig == SIGKILL && lifecycle_stop_timed_out();
+	bool oom = sig == SIGKILL && !late && run.state != RUN_MOVED && was_out_of_memory();
 
 	json_object_set_new(event, sig ? "signal" : "status", json_integer(sig ?: WEXITSTATUS(status)));
+	if (late)
+		json_object_set_new(event, "stop_timeout", json_true());
 	if (oom) {
 		json_object_set_new(event, "oom", json_true());
 		run_say("%s was killed by the kernel's OOM killer (signal 9); give it more memory, and see "

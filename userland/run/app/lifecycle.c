@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -17,20 +18,24 @@
 #include "userland/run/base/history.h"
 #include "userland/run/base/systemd.h"
 
-#define STAGE_FILE "stage"
-#define START_MS   90000 /* as in systemd */
-#define STOP_MS	   5000
-#define RETRY_MS   100
-#define FENCED_MS  10000
-#define EXTEND	   "EXTEND_TIMEOUT_USEC="
+#define STAGE_FILE	"stage"
+#define START_MS	90000 /* as in systemd */
+#define STOP_MS		5000
+#define SERVICE_STOP_MS 90000 /* as in systemd */
+#define TICK_MS		250
+#define RETRY_MS	100
+#define FENCED_MS	10000
+#define EXTEND		"EXTEND_TIMEOUT_USEC="
 
 /* The values are stored in the images. In the stages that end with _DUE, the commands have not begun yet. */
 enum stage { STAGE_UP, STAGE_STARTING, STAGE_POST_DUE, STAGE_POST, STAGE_STOP_DUE, STAGE_STOPPING };
 
 static void advance(struct timer *t);
-static void on_timeout(struct timer *t);
+static void on_tick(struct timer *t);
 
-static struct timer retry = {.fn = advance}, timeout = {.fn = on_timeout};
+static struct timer retry = {.fn = advance}, tick = {.fn = on_tick};
+static int left_ms; /* of the current timeout, while `tick` is armed */
+static bool stop_timed_out, is_hung;
 static enum stage stage;
 static pid_t daemon_pid; /* of a forking daemon, once it is known */
 static struct supervisor_request reload_request;
@@ -69,7 +74,19 @@ bool lifecycle_has_stop(void)
 
 int lifecycle_stop_ms(void)
 {
-	return number_or("stop-timeout", STOP_MS);
+	return number_or("stop-timeout", run.opts.service && !is_hung ? SERVICE_STOP_MS : STOP_MS);
+}
+
+int lifecycle_start_ms(void)
+{
+	const json_int_t of_image = field_int(json_object_get(run.opts.image, "health"), "start_ms");
+
+	return number_or("start-timeout", (int)MAX(START_MS, of_image));
+}
+
+bool lifecycle_stop_timed_out(void)
+{
+	return stop_timed_out;
 }
 
 pid_t lifecycle_main_pid(void)
@@ -82,6 +99,27 @@ pid_t lifecycle_main_pid(void)
 bool lifecycle_is_starting(void)
 {
 	return stage == STAGE_STARTING || stage == STAGE_POST_DUE || stage == STAGE_POST;
+}
+
+/* A negative time means no limit. */
+static void set_timeout(int ms)
+{
+	left_ms = ms;
+	loop_timer(&tick, MIN(ms, TICK_MS));
+}
+
+/* The target of a migration learns the stage only after it has resumed the application. */
+bool lifecycle_may_be_unready(void)
+{
+	return lifecycle_is_starting() || run.refused ||
+	       (lifecycle_needs_notify() && (run.state == RUN_WAITING || run.state == RUN_RESTORED));
+}
+
+static void set_stage(enum stage next)
+{
+	stage = next;
+	if (lifecycle_needs_notify() && stage < STAGE_STOP_DUE)
+		supervisor_event(json_pack("{ss sb}", "kind", "stage", "starting", lifecycle_is_starting()));
 }
 
 /* A command cannot run while the application is frozen or CRIU works on it. */
@@ -105,15 +143,15 @@ static void on_post_done(const char *failure)
 		fail_start(failure);
 		return;
 	}
-	stage = STAGE_UP;
-	loop_timer(&timeout, -1);
+	set_stage(STAGE_UP);
+	set_timeout(-1);
 }
 
 static void send_stop_signal(const char *failure)
 {
 	if (failure && run.state == RUN_RUNNING && run.space.init > 0)
 		run_say("warning: %s", failure);
-	loop_timer(&timeout, lifecycle_stop_ms());
+	set_timeout(lifecycle_stop_ms());
 	app_signal_program(number_or("stop-signal", app_image_signal(SIGTERM)), false);
 }
 
@@ -128,22 +166,20 @@ static void advance(struct timer *t)
 		hooks_run("post", lifecycle_main_pid(), on_post_done);
 	} else {
 		stage = STAGE_STOPPING;
-		loop_timer(&timeout, lifecycle_stop_ms());
+		set_timeout(lifecycle_stop_ms());
 		hooks_run("stop", lifecycle_main_pid(), send_stop_signal);
 	}
 }
 
-/* Time during which the application could not run does not count. */
-static void on_timeout(struct timer *t)
+static void on_timeout(void)
 {
-	if (run.state == RUN_MOVED || run.state == RUN_EXITED)
-		return;
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] ||
-	    (stage != STAGE_STOPPING && cgroup_is_fenced(run.space.cgroup))) {
-		loop_timer(t, STOP_MS);
-	} else if (stage == STAGE_STOPPING && hooks_running()) {
+	if (stage == STAGE_STOPPING && hooks_running()) {
 		hooks_cancel("the command of --stop did not finish within --stop-timeout");
 	} else if (stage == STAGE_STOPPING) {
+		run_say("warning: %s has not exited within its stop timeout, and is killed; raise "
+			"--stop-timeout",
+			run.opts.name);
+		stop_timed_out = true;
 		app_signal_program(SIGKILL, false);
 	} else if (stage == STAGE_UP) {
 		hooks_cancel("its command did not finish within --start-timeout");
@@ -152,13 +188,26 @@ static void on_timeout(struct timer *t)
 	}
 }
 
+/* Time during which the application could not run does not count. */
+static void on_tick(struct timer *t)
+{
+	if (run.state == RUN_MOVED || run.state == RUN_EXITED)
+		return;
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || cgroup_is_fenced(run.space.cgroup))
+		loop_timer(t, TICK_MS);
+	else if (left_ms > TICK_MS)
+		set_timeout(left_ms - TICK_MS);
+	else
+		on_timeout();
+}
+
 static void enter_stage(enum stage next)
 {
-	stage = next;
+	set_stage(next);
 	if (lifecycle_is_starting())
-		loop_timer(&timeout, number_or("start-timeout", START_MS));
+		set_timeout(lifecycle_start_ms());
 	else
-		loop_timer(&timeout, stage == STAGE_STOPPING ? lifecycle_stop_ms() : -1);
+		set_timeout(stage == STAGE_STOPPING ? lifecycle_stop_ms() : -1);
 	advance(NULL);
 }
 
@@ -168,26 +217,30 @@ void lifecycle_begin(void)
 	enter_stage(lifecycle_needs_notify() ? STAGE_STARTING : STAGE_UP);
 }
 
-/* The last nodes of a cluster that is shut down lose the quorum, and their applications never run again. */
+/* A node that shuts down without a lease never thaws its applications. */
 static void kill_if_stuck(struct timer *t)
 {
-	if (stage != STAGE_STOP_DUE && stage != STAGE_STOPPING)
-		return;
 	loop_timer(t, FENCED_MS);
 	if (!cgroup_is_fenced(run.space.cgroup) || !manager_stops())
 		return;
 	run_say("%s is killed, because this machine is shutting down and has no lease", run.opts.name);
-	app_signal_program(SIGKILL, false);
+	if (run.space.init > 0) /* ssi-init is frozen too, and could not report the exit of the program */
+		kill(run.space.init, SIGKILL);
+}
+
+void lifecycle_expect_exit(void)
+{
+	static struct timer stuck = {.fn = kill_if_stuck};
+
+	loop_timer(&stuck, FENCED_MS);
 }
 
 /* As in systemd, the commands of --stop run only for a program that has started. */
 void lifecycle_stop(void)
 {
-	static struct timer stuck = {.fn = kill_if_stuck};
-
 	if (stage == STAGE_STOP_DUE || stage == STAGE_STOPPING)
 		return;
-	loop_timer(&stuck, FENCED_MS);
+	lifecycle_expect_exit();
 	if (stage != STAGE_STARTING && has("stop")) {
 		enter_stage(STAGE_STOP_DUE);
 		return;
@@ -197,10 +250,17 @@ void lifecycle_stop(void)
 	send_stop_signal(NULL);
 }
 
+/* A program that fails its health checks is probably unable to exit, and its clients are waiting. */
+void lifecycle_stop_hung(void)
+{
+	is_hung |= stage < STAGE_STOP_DUE;
+	lifecycle_stop();
+}
+
 static void extend_timeout(long long us)
 {
-	if (timeout.at_ms && us / 1000 > timeout.at_ms - loop_now_ms())
-		loop_timer(&timeout, us / 1000 < INT_MAX ? (int)(us / 1000) : INT_MAX);
+	if (tick.at_ms && us / 1000 > left_ms)
+		set_timeout(us / 1000 < INT_MAX ? (int)(us / 1000) : INT_MAX);
 }
 
 void lifecycle_notified(const char *line)
@@ -221,7 +281,7 @@ int lifecycle_ended(int status)
 		       (is_notify() || lifecycle_is_forking());
 
 	stage = STAGE_STOPPING;
-	loop_timer(&timeout, -1);
+	set_timeout(-1);
 	if (hooks_running() && strcmp(hooks_running(), "stop"))
 		hooks_cancel("the application has exited");
 	if (unready)
@@ -249,7 +309,7 @@ static bool handles_hangup(void)
 static void on_reload_done(const char *failure)
 {
 	if (stage == STAGE_UP)
-		loop_timer(&timeout, -1);
+		set_timeout(-1);
 	if (failure) {
 		supervisor_error(reload_request, "see `netctl logs`", "cannot reload %s: %s", run.opts.name,
 				 failure);
@@ -272,7 +332,7 @@ void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 				 "%s has no reload command and does not handle SIGHUP", run.opts.name);
 	} else {
 		reload_request = rq;
-		loop_timer(&timeout, number_or("start-timeout", START_MS));
+		set_timeout(lifecycle_start_ms());
 		hooks_run("reload", lifecycle_main_pid(), on_reload_done);
 	}
 }

@@ -21,15 +21,25 @@ bool lifecycle_needs_notify(void);
 bool lifecycle_has_stop(void);
 /* Returns the value of --stop-timeout, or -1 if there is no limit. */
 int lifecycle_stop_ms(void);
+/* The same for --start-timeout, whose default is at least the start period of the image's HEALTHCHECK. */
+int lifecycle_start_ms(void);
+/* Returns true if the application was killed because it had not exited in time. */
+bool lifecycle_stop_timed_out(void);
 
 void lifecycle_begin(void);
 bool lifecycle_is_starting(void);
+/* Returns "starting" for the hello. */
+bool lifecycle_may_be_unready(void);
 /* Returns the main process's PID as the application sees it. */
 pid_t lifecycle_main_pid(void);
 /* Handles one line of an sd_notify message. */
 void lifecycle_notified(const char *line);
 /* Runs --stop, sends the stop signal, and kills the application. Each step has its own timeout. Repeats are ignored. */
 void lifecycle_stop(void);
+/* The same, but with the short default timeout also for a service. */
+void lifecycle_stop_hung(void);
+/* From now on, kills the application if it is fenced while the machine shuts down. */
+void lifecycle_expect_exit(void);
 /* Call when the application has exited. Returns the wait status to report. */
 int lifecycle_ended(int status);
 

@@ -36,7 +36,7 @@ void run_say(const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text) - 1, fmt, ap);
 	va_end(ap);
-	history_note("%s", text);
+	history_note(*run.here ? "%s (on %s)" : "%s", text, run.here); /* the logs of all nodes are merged */
 	if (run.opts.detach && run.report < 0) {
 		logfile_write("ssi-run: ", 9);
 		logfile_write(text, strlen(text));

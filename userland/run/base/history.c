@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <syslog.h>
@@ -31,6 +32,7 @@ static struct {
 	char path[PATH_MAX], service[NAME_MAX]; /* "" if closed */
 	int file, journal;
 	int64_t stamp, journal_tried;
+	size_t lost; /* lines that the file lacks, and has no note about */
 	char line[HISTORY_LINE_MAX];
 	size_t len;
 	struct buffer for_file, for_journal; /* one write for each line would slow down a busy program */
@@ -40,6 +42,31 @@ void history_open(const char *app)
 {
 	snprintf(history.path, sizeof(history.path), HISTORY_DIR "/%s.log", app);
 	snprintf(history.service, sizeof(history.service), "%.*s", (int)strcspn(app, "@"), app);
+}
+
+static size_t count_lines(const char *text, size_t len)
+{
+	size_t count = 0;
+
+	while (len--)
+		count += *text++ == '\n';
+	return count;
+}
+
+/* A full disk may have cut off the last line, so the note begins with a newline. It gets the stamp of `b`. */
+static void append_or_count(const struct buffer *b)
+{
+	ssize_t written = 0;
+
+	if (history.lost &&
+	    dprintf(history.file,
+		    "\n%lld ssi-run: %zu lines are missing here, because the disk was full or has failed\n",
+		    atoll(b->text) - 1, history.lost) > 0)
+		history.lost = 0;
+	if (!history.lost)
+		written = write(history.file, b->text, b->len);
+	written = MAX(written, 0);
+	history.lost += count_lines(b->text + written, b->len - (size_t)written);
 }
 
 /* netd removes the files of a deleted service, whose name may be in use again. */
@@ -58,7 +85,7 @@ static void write_file(const struct buffer *b)
 		history.file =
 			open(history.path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
 	}
-	write(history.file, b->text, b->len);
+	append_or_count(b);
 }
 
 static void write_journal(const struct buffer *b)

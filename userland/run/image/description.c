@@ -12,6 +12,7 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/image/store.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -302,6 +303,29 @@ static int apply_config(const struct image_options *o, int root, json_t *config,
 	return set_mounts(out->description, root, config, o->mounts);
 }
 
+/* A tag may name another image by now, so a service insists on its digest. */
+static json_t *find_image(const struct image_options *o)
+{
+	const char *digest = field_string(o->kept, "digest"), *reference = field_string(o->kept, "reference");
+	json_t *image;
+
+	if (!digest || (reference && strcmp(reference, o->reference)))
+		return image_import(o->reference, o->pull);
+	image = image_store_find(o->reference);
+	if (field_equals(image, "digest", digest))
+		return image;
+	json_decref(image);
+	image = json_pack("{ss ss ss}", "reference", o->reference, "digest", digest, "file",
+			  field_text(o->kept, "file"));
+	if (o->pull == PULL_NEVER ? access(field_text(image, "file"), F_OK) == 0 : image_provide(image) == 0)
+		return image;
+	log_err("this node cannot get the service's image %.19s; provide it, or accept the current one with "
+		"`netctl service restart --pull`",
+		digest);
+	json_decref(image);
+	return NULL;
+}
+
 int image_describe(const struct image_options *o, const char *user, char *const *args,
 		   struct image_start *out)
 {
@@ -310,7 +334,7 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 	json_t *config;
 	int err = -1;
 
-	*out = (struct image_start){.description = image_import(o->reference, o->pull)};
+	*out = (struct image_start){.description = find_image(o)};
 	if (!out->description)
 		return -1;
 	image = root_open_image(field_text(out->description, "file"));

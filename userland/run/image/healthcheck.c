@@ -49,7 +49,7 @@ json_t *image_healthcheck(json_t *given, json_t *shell)
 
 	if (!what)
 		return NULL;
-	return json_pack("{ss si si si}", "what", what, "interval_ms", ms_of(given, "Interval"), "timeout_ms",
-			 ms_of(given, "Timeout"), "failures",
-			 failures > 0 ? (int)MIN(failures, MOST_FAILURES) : DEFAULT_FAILURES);
+	return json_pack("{ss si si si si}", "what", what, "start_ms", ms_of(given, "StartPeriod"),
+			 "interval_ms", ms_of(given, "Interval"), "timeout_ms", ms_of(given, "Timeout"),
+			 "failures", failures > 0 ? (int)MIN(failures, MOST_FAILURES) : DEFAULT_FAILURES);
 }

@@ -7,7 +7,7 @@
 
 /*
  * Takes "Healthcheck" and "Shell" from the image's configuration. Returns a new object in the format of
- * "health" in the hello, or NULL if the image has no check.
+ * "health" in the hello, with the start period in "start_ms", or NULL if the image has no check.
  */
 json_t *image_healthcheck(json_t *given, json_t *shell);
 

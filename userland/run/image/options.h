@@ -15,7 +15,8 @@ struct image_options {
 	char reference[IMAGE_REFERENCE_MAX]; /* complete; "" without --image */
 	const char *dependent;		     /* the name of a given option that requires --image, or NULL */
 	enum image_pull pull;
-	bool init;			  /* --init: the program is not PID 1 */
+	json_t *kept; /* the image that a service has resolved before, or NULL; "digest" may be its only field */
+	bool init;    /* --init: the program is not PID 1 */
 	bool health;			  /* --health-from-image */
 	const char *entrypoint, *workdir; /* NULL: the image's */
 	json_t *env, *env_files;	  /* "NAME=VALUE" strings, which need not be UTF-8 */

@@ -10,6 +10,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/tools/hanging.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_data.h"
 
 static void print_progress(struct netctl *c, json_t *event)
 {
@@ -152,8 +153,13 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 		c, "netctl: the current migration continues and the node accepts no new applications; "
 		   "repeat the command to migrate the rest");
 	r = netctl_request(c, "drain", args, print_progress, &result);
-	if (r != EXIT_OK)
+	/* The data of a stopped service can wait for a node that only reboots. */
+	if (r == EXIT_OK && !c->rolling && !netctl_option(c, "until-boot"))
+		r = service_data_drain(c, node, json_array_get(result, 0));
+	if (r != EXIT_OK) {
+		json_decref(result);
 		return r;
+	}
 	recheck_dependents(c, before, node, result);
 	o = json_array_get(result, 0);
 	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));

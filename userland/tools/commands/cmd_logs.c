@@ -26,10 +26,25 @@ static void print_lines(json_t *lines, size_t from)
 	netctl_flush();
 }
 
+static void report_omission(struct netctl *c, json_t *result, const char *which)
+{
+	if (!field_true(json_array_get(result, 0), "omitted"))
+		return;
+	netctl_flush();
+	fprintf(stderr, "netctl: %s lines are left out; `journalctl -t %.*s` on its nodes has more\n", which,
+		(int)strcspn(c->arg[0], "@"), c->arg[0]);
+}
+
 static void report_exit(struct netctl *c, json_t *result)
 {
-	json_t *missing = json_object_get(json_array_get(result, 0), "missing");
+	json_t *missing = json_object_get(json_array_get(result, 0), "missing"),
+	       *full = json_object_get(json_array_get(result, 0), "full");
 
+	for (size_t i = 0; i < json_array_size(full); i++)
+		fprintf(stderr,
+			"netctl: the latest output from %s may be missing, because its disk is full or "
+			"read-only\n",
+			json_string_value(json_array_get(full, i)));
 	for (size_t i = 0; i < json_array_size(missing); i++)
 		fprintf(stderr, "netctl: any output from %s is missing, because that node is not up\n",
 			json_string_value(json_array_get(missing, i)));
@@ -134,6 +149,7 @@ static int follow(struct netctl *c, json_t *result, size_t shown)
 		silent = next ? 0 : silent + 1;
 		if (!next)
 			continue;
+		report_omission(c, next, "some");
 		lines = json_object_get(json_array_get(next, 0), "lines");
 		print_new(c, lines,
 			  cursor ? 0 : first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
@@ -164,6 +180,9 @@ static int run_logs(struct netctl *c)
 	if (r == EXIT_OK && follows)
 		return follow(c, result, lines ? (size_t)atoll(lines) : SIZE_MAX);
 	if (r == EXIT_OK && !netctl_json(c, result)) {
+		if (!lines || json_array_size(json_object_get(json_array_get(result, 0), "lines")) <
+				      (size_t)atoll(lines))
+			report_omission(c, result, "older");
 		json_array_foreach(result, i, o) print_lines(json_object_get(o, "lines"), 0);
 		report_exit(c, result);
 	}

@@ -8,6 +8,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/tools/commands/cmd_moves.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_data.h"
 
 #define LOGGED_EVERY 10 /* reports of the progress, which come once a second, if stderr is not a terminal */
 
@@ -332,7 +333,7 @@ static int run_migrate(struct netctl *c)
 		netctl_notice_on_interrupt(
 			c, "netctl: the migration continues; follow it with `netctl moves` or abort it with "
 			   "`netctl cancel`");
-	r = netctl_request(c, "migrate", args, print_progress, &result);
+	r = service_data_migrate(c, args, print_progress, &result);
 	erase_progress();
 	if (r != EXIT_OK)
 		return r;
@@ -346,6 +347,9 @@ static int run_migrate(struct netctl *c)
 		r = print_refusals(o, field_string(o, "node") ?: c->arg[1]);
 	else if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
+	else if (field_true(o, "data_only"))
+		printf("the data of %s is now on %s\n", field_text(o, "app"),
+		       field_string(o, "node") ?: c->arg[1]);
 	else
 		print_summary(o, c->arg[1]);
 	json_decref(result);

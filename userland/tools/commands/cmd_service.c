@@ -8,6 +8,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_file.h"
 #include "userland/tools/service_request.h"
 #include "userland/tools/service_text.h"
 
@@ -25,14 +26,6 @@ static char *running_text(json_t *row)
 		       : text;
 }
 
-static void warn_if_stale(json_t *rows)
-{
-	if (field_true(json_array_get(rows, 0), "stale"))
-		fputs("netctl: this may be out of date, because this node has no quorum; see `netctl "
-		      "status`\n",
-		      stderr);
-}
-
 static int run_services(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -46,7 +39,6 @@ static int run_services(struct netctl *c)
 	json_t *rows = NULL;
 	int r = netctl_request(c, "services", NULL, NULL, &rows);
 
-	warn_if_stale(rows);
 	if (r == EXIT_OK)
 		netctl_show(c, rows, columns, N_COLUMNS(columns),
 			    "no services; add one with `netctl service add NAME -- CMD`");
@@ -60,20 +52,6 @@ const struct netctl_command cmd_services = {
 	.run = run_services,
 };
 
-static void print_indented(const char *text)
-{
-	_free_ char *copy = print_plain(must(strdup(text)), "\n");
-
-	for (char *rest = copy; rest && *rest;)
-		printf("  %s\n", strsep(&rest, "\n"));
-}
-
-static void print_lines(json_t *lines)
-{
-	for (size_t i = 0; i < json_array_size(lines); i++)
-		print_indented(json_string_value(json_array_get(lines, i)));
-}
-
 static void print_last_exit(json_t *instance)
 {
 	json_t *last = json_object_get(instance, "last_exit");
@@ -85,7 +63,7 @@ static void print_last_exit(json_t *instance)
 		print_age(field_text(last, "time"), age, sizeof(age));
 	printf("\nLast exit%s%s%s: %s %s\n", *age ? ", " : "", age, *age ? " ago" : "",
 	       field_text(instance, "app"), field_text(last, "text"));
-	print_indented(field_text(last, "output"));
+	service_print_indented(field_text(last, "output"));
 }
 
 static void print_service(json_t *row)
@@ -100,11 +78,14 @@ static void print_service(json_t *row)
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 	json_t *instances = json_object_get(row, "instances");
-	json_t *lines = service_lines(json_object_get(row, "definition"));
+	json_t *lines = service_lines(json_object_get(row, "definition")), *value;
+	const char *key;
 
 	printf("%s: %s\n", field_text(row, "service"), field_text(row, "state"));
-	print_lines(lines);
+	service_print_lines(lines);
 	json_decref(lines);
+	json_object_foreach(json_object_get(row, "resolved"), key, value)
+		printf("  resolved: %s %s\n", key, json_string_value(value) ?: "");
 	if (json_array_size(instances)) {
 		printf("\n");
 		table_print(stdout, instances, columns, N_COLUMNS(columns));
@@ -120,7 +101,7 @@ static int run_show(struct netctl *c)
 	json_t *result = NULL;
 	int r = netctl_request(c, "services", args, NULL, &result);
 
-	warn_if_stale(result);
+	netctl_warn_if_stale(c);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_service(json_array_get(result, 0));
 	json_decref(result);
@@ -140,11 +121,14 @@ const struct netctl_command cmd_service_show = {
 static void print_result(json_t *row)
 {
 	_free_ char *nodes = table_text(json_object_get(row, "nodes"), 0);
+	_free_ char *dependents = table_text(json_object_get(row, "dependents"), 0);
 	bool runs = field_equals(row, "state", "running");
 
 	printf("%s%s is %s%s%s\n",
 	       field_true(row, "changed") ? "" : "unchanged: ", field_text(row, "service"),
 	       field_text(row, "state"), runs ? " on " : "", runs ? nodes : "");
+	if (json_object_get(row, "dependents"))
+		printf("these services do not run until it is started again: %s\n", dependents);
 }
 
 /* Steals `args`. `difference` is NULL, or the lines to add to the result. */
@@ -156,6 +140,8 @@ static int change(struct netctl *c, const char *cmd, json_t *args, json_t *diffe
 	netctl_slow(c, "netctl: waiting for service %s ...", c->arg[0]);
 	netctl_notice_on_interrupt(c, "netctl: the change remains in effect; see `netctl services`");
 	r = netctl_request(c, cmd, args, NULL, &result);
+	if (r == EXIT_OK)
+		service_warn_of_kills(json_array_get(result, 0));
 	if (r == EXIT_OK && difference)
 		json_object_set(json_array_get(result, 0), "difference", difference);
 	if (r == EXIT_OK && !netctl_json(c, result))
@@ -171,21 +157,22 @@ static int run_change(struct netctl *c)
 
 	snprintf(cmd, sizeof(cmd), "service-%s", strchr(c->command->name, ' ') + 1);
 	return change(c, cmd,
-		      json_pack("{ss sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
-				"missing_ok", !!c->take),
+		      json_pack("{ss sb sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
+				"missing_ok", !!c->take, "pull", !!netctl_option(c, "pull")),
 		      NULL);
 }
 
-#define CHANGE_COMMAND(verb, text)                                                     \
-	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,    \
-							  .summary = text,             \
-							  .args = {NAME_ARG},          \
-							  .options = {NO_WAIT_OPTION}, \
+#define CHANGE_COMMAND(verb, text, ...)                                                             \
+	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,                 \
+							  .summary = text,                          \
+							  .args = {NAME_ARG},                       \
+							  .options = {NO_WAIT_OPTION, __VA_ARGS__}, \
 							  .run = run_change}
 
 CHANGE_COMMAND(start, "start a stopped service, or retry a failing one now");
 CHANGE_COMMAND(stop, "stop a service until the next start");
-CHANGE_COMMAND(restart, "restart a service, one instance at a time");
+CHANGE_COMMAND(restart, "restart a service, one instance at a time",
+	       {"pull", NULL, VALUE_NONE, NULL, "use the image that the service's tag names now"});
 CHANGE_COMMAND(del, "stop a service and delete its definition");
 
 /* Sets *rows to the service with its secrets, or to an empty array. */
@@ -194,10 +181,11 @@ static int read_stored(const struct netctl *c, json_t **rows)
 	struct netctl reader = *c;
 
 	reader.take_args = NULL;
-	return netctl_request(&reader, "services",
-			      json_pack("{ss sb sb sb}", "name", c->arg[0], "given", 1, "secrets", 1,
-					"missing_ok", 1),
-			      NULL, rows);
+	return netctl_request_optional(&reader, "catch-up", NULL)
+		       ?: netctl_request(&reader, "services",
+					 json_pack("{ss sb sb sb}", "name", c->arg[0], "given", 1, "secrets",
+						   1, "missing_ok", 1),
+					 NULL, rows);
 }
 
 /* The difference is printed first, because the restart may take long or fail. */
@@ -209,10 +197,14 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	json_object_set(wanted, "instances", json_object_get(args, "instances"));
 	difference = old ? service_difference(old, wanted) : json_array();
 	if (!c->json && !c->take) {
-		print_lines(difference);
+		service_print_lines(difference);
 		fflush(stdout);
 	}
+	if (c->take) /* for `netctl -f` */
+		json_object_update_new(args, service_file_request(old, difference));
 	r = change(c, "service-add", json_incref(args), difference);
+	if (r == EXIT_OK && c->take && !c->take_args)
+		json_object_set(json_array_get(*c->take, 0), "request", args);
 	json_decref(difference);
 	json_decref(wanted);
 	return r;
@@ -227,7 +219,10 @@ static int run_add(struct netctl *c)
 		netctl_help_command(c->command);
 	} else if (r == EXIT_OK && (r = read_stored(c, &rows)) == EXIT_OK) {
 		old = json_object_get(json_array_get(rows, 0), "definition");
-		r = service_request_complete(c, args, old) ?: add(c, args, old);
+		r = service_request_complete(c, args, old);
+		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
+			r = netctl_request_optional(c, "service-add-check", json_incref(args));
+		r = r ?: add(c, args, old);
 	}
 	json_decref(rows);
 	json_decref(args);
@@ -245,10 +240,49 @@ const struct netctl_command cmd_service_add = {
 		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable; NAME alone passes on your own"},
 		    {"env-file", "FILE", VALUE_FILE, NULL, "read variables from FILE now"},
 		    {"keep-env", "NAME", VALUE_TEXT, NULL, "keep a variable's stored value"},
+		    {"after", "SERVICE", VALUE_TEXT, NULL, "start when SERVICE is ready, and stop before it"},
+		    {"min-healthy", "TIME", VALUE_TEXT, NULL,
+		     "how long an instance must be healthy before the next restarts (default: 10s)"},
+		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL,
+		     "from `netctl export`: the home, data node or image of a new service"},
 		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},
 		    NO_WAIT_OPTION},
 	.run = run_add,
 	.options_end = 1,
+};
+
+/* netd chooses the definition, so the difference is known only afterwards. */
+static int run_rollback(struct netctl *c)
+{
+	json_auto_t *before = NULL, *result = NULL, *after = NULL, *difference = NULL;
+	struct netctl quiet = *c;
+	int r;
+
+	quiet.take = &result;
+	r = read_stored(c, &before);
+	if (r != EXIT_OK)
+		return r;
+	r = run_change(&quiet);
+	if (r <= EXIT_FAILED)
+		r = read_stored(c, &after) ?: r;
+	if (!json_array_size(before) || !json_array_size(after))
+		return r;
+	difference = service_difference(json_object_get(json_array_get(before, 0), "definition"),
+					json_object_get(json_array_get(after, 0), "definition"));
+	json_object_set(json_array_get(result, 0), "difference", difference);
+	if (!c->json)
+		service_print_lines(difference);
+	if (r == EXIT_OK && !netctl_json(c, result))
+		print_result(json_array_get(result, 0));
+	return r;
+}
+
+const struct netctl_command cmd_service_rollback = {
+	.name = "service rollback",
+	.summary = "return a service to its previous definition and image",
+	.args = {NAME_ARG},
+	.options = {NO_WAIT_OPTION},
+	.run = run_rollback,
 };
 
 /* ---- reload ---- */
@@ -301,7 +335,7 @@ static int await_start(struct netctl *c, json_t **rows)
 static int run_reload(struct netctl *c)
 {
 	json_t *rows = NULL;
-	int r = await_start(c, &rows);
+	int r = netctl_request_optional(c, "catch-up", NULL) ?: await_start(c, &rows);
 
 	r = r ?: reload_instances(c, json_array_get(rows, 0));
 	if (r == EXIT_OK)

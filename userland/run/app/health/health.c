@@ -23,9 +23,8 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 
-#define START_MS     60000 /* startup grace period until the first successful check */
-#define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
-#define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
+#define SUSPEND_MS   3000 /* pause after a migration request, because another may follow */
+#define EARLY_MS     100  /* first interval between early probes; it doubles up to EARLY_MAX_MS */
 #define EARLY_MAX_MS 1000
 #define GONE_TRIES   1000 /* 1 ms each */
 #define WHY_MAX	     256
@@ -96,8 +95,8 @@ static bool is_fenced(void)
 
 static bool is_starting(void)
 {
-	return !run.opts.health.served &&
-	       (!health.running_since || loop_now_ms() - health.running_since <= START_MS);
+	return !run.opts.health.served && (!health.running_since || lifecycle_start_ms() < 0 ||
+					   loop_now_ms() - health.running_since <= lifecycle_start_ms());
 }
 
 /*
@@ -208,7 +207,7 @@ static void end_unhealthy(const char *why)
 	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
 		health.failures, run.opts.detach ? " and started again" : "");
 	set_verdict(VERDICT_ENDED, why);
-	app_terminate();
+	lifecycle_stop_hung();
 }
 
 /* A command that has never passed with a reconstructed environment may lack a variable such as a password. */
@@ -370,7 +369,7 @@ void health_import(json_t *state, bool from_checkpoint)
 		return;
 	}
 	loop_timer(&next, -1);
-	app_terminate();
+	lifecycle_stop_hung();
 }
 
 /* ---- External events ---- */

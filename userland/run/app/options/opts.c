@@ -476,6 +476,13 @@ static int check_command(struct run_opts *o, char image_name[OPTS_NAME_MAX + 1])
 	return 0;
 }
 
+static void note_given(struct run_opts *o, const char *option)
+{
+	if (!json_object_get(o->given, option))
+		json_object_set_new(o->given, option, json_array());
+	json_array_append_new(json_object_get(o->given, option), json_string(optarg ?: ""));
+}
+
 /* Returns like one_option(). */
 static int read_options(struct run_opts *o, int argc, char **argv, const char **name)
 {
@@ -484,11 +491,14 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 	o->weight = -1;
 	o->rules = json_object();
 	o->settings = json_object();
+	o->given = json_object();
 	add_setting_options();
 	o->options = argv + 1;
 	optind = 1;
 	opterr = 0;
 	while (r == 1 && (c = getopt_long(argc, argv, "+:", options, &at)) != -1) {
+		if (!strchr("V?:", c))
+			note_given(o, options[at].name);
 		if (c == 'O')
 			r = read_image_option(o, options[at].name);
 		else if (c == 'V')

@@ -29,7 +29,7 @@ struct run_opts {
 	char *groups; /* supplementary GIDs, such as "4,24"; NULL: keep the current user */
 	char *home, *shell;
 	char localhost[OPTS_NAME_MAX + 1];   /* --home; "" for the node where it first starts */
-	char former_home[OPTS_NAME_MAX + 1]; /* --again=HOME: the home node before the restart */
+	char former_home[OPTS_NAME_MAX + 1]; /* the home node before the restart */
 	char hostname[HOST_NAME_MAX + 1];    /* --hostname; "" for that of the current node */
 	bool share;			     /* --share: load-balanced ports; the name becomes NAME@NODE */
 	bool by_client;			     /* --affinity client */
@@ -50,6 +50,7 @@ struct run_opts {
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
 	json_t *rules;	     /* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
+	json_t *given;	     /* {OPTION: [VALUE]} for the options that are not settings */
 	char **options;	     /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */

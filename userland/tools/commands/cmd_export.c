@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* netctl export and apply (-f): save the cluster's configuration as netctl commands, and replay them. */
-#include <errno.h>
+/* netctl export: print the cluster's configuration as netctl commands. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,15 +7,10 @@
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/print.h"
-#include "userland/lib/util/trim.h"
-#include "userland/tools/apply_check.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_file.h"
 #include "userland/tools/service_text.h"
 #include "userland/tools/words.h"
-
-/* ---- export ---- */
 
 /* `words` are the arguments for netctl. This function steals the reference. */
 static void add_command(json_t *list, json_t *words)
@@ -166,8 +160,10 @@ static void add_volumes(json_t *list, json_t *volumes)
 
 static void add_services(json_t *list, json_t *services)
 {
-	for (size_t i = 0; i < json_array_size(services); i++)
-		add_command(list, service_words(json_array_get(services, i)));
+	json_auto_t *ordered = service_file_order(services);
+
+	for (size_t i = 0; i < json_array_size(ordered); i++)
+		add_command(list, service_words(json_array_get(ordered, i)));
 }
 
 static void print_words(json_t *words)
@@ -209,6 +205,7 @@ static int run_export(struct netctl *c)
 			parts[i].add(list, objects);
 		json_decref(objects);
 	}
+	netctl_warn_if_stale(c);
 	if (r == EXIT_OK && !netctl_json(c, list))
 		json_array_foreach(list, i, o) print_words(json_object_get(o, "words"));
 	json_decref(list);
@@ -221,199 +218,4 @@ const struct netctl_command cmd_export = {
 	.options = {{"secrets", NULL, VALUE_NONE, NULL,
 		     "include the values of the services' environment (root only)"}},
 	.run = run_export,
-};
-
-/* ---- apply ---- */
-
-struct step {
-	struct netctl c;
-	int line;
-	char *text; /* the original text of the line */
-	struct step *next;
-};
-
-static char *read_all(const char *path, const char **why)
-{
-	bool is_stdin = !strcmp(path, "-");
-	FILE *f = is_stdin ? stdin : fopen(path, "re");
-	char *text = NULL, part[4096];
-	size_t size, n;
-	FILE *all = f ? open_memstream(&text, &size) : NULL;
-
-	*why = strerror(errno);
-	if (!all)
-		return NULL;
-	while ((n = fread(part, 1, sizeof(part), f)) > 0)
-		fwrite(part, 1, n, all);
-	*why = ferror(f) ? strerror(errno) : NULL;
-	fclose(all);
-	if (!is_stdin)
-		fclose(f);
-	if (!*why)
-		*why = typed_foreign(text, size);
-	return text;
-}
-
-/* Only idempotent commands are allowed in a file. */
-static bool is_idempotent(const struct netctl_command *cmd)
-{
-	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
-	       cmd == &cmd_port_del || cmd == &cmd_service_add || cmd == &cmd_service_del ||
-	       cmd == &cmd_volume_create;
-}
-
-/* For an empty line, returns 0 and sets *out to NULL. */
-static int parse_line(struct netctl *c, char *line, struct step **out)
-{
-	const char *words[WORDS_MAX], *why;
-	char *text = strdup(typed_trim(line));
-	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
-	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
-
-	*out = s;
-	if (!s) {
-		free(text);
-		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
-	}
-	s->text = text;
-	r = netctl_parse(&s->c, n - skip, words + skip);
-	if (r != EXIT_OK)
-		return r;
-	s->c.json = c->json;
-	if (s->c.command == &cmd_service_add && !s->c.help) { /* the rest of the line may contain secrets */
-		free(text);
-		s->text = text = must(asprintf(&text, "service add %s", s->c.arg[0]) < 0 ? NULL : text);
-	}
-	if (s->c.help || !is_idempotent(s->c.command))
-		return print_error(EXIT_USAGE,
-				   "use set, volume create, or add or del of vip, port or service",
-				   "'%s' is not allowed in a command file", text);
-	return s->c.command == &cmd_set && !s->c.arg[1]
-		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")
-		       : EXIT_OK;
-}
-
-static void free_steps(struct step *s)
-{
-	while (s) {
-		struct step *next = s->next;
-
-		free(s->text);
-		free(s);
-		s = next;
-	}
-}
-
-/* Parse the whole file before anything is changed. The parsed words point into `text`. */
-static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
-{
-	struct step **end = first;
-	char *line, *rest = typed_start(text);
-	int n = 0, r = EXIT_OK;
-
-	while (r == EXIT_OK && (line = words_next_line(&rest))) {
-		int first_line = ++n;
-
-		for (const char *at = line; *at; at++)
-			n += *at == '\n';
-		print_where(path, first_line);
-		r = parse_line(c, line, end);
-		if (*end) {
-			(*end)->line = first_line;
-			end = &(*end)->next;
-		}
-	}
-	print_where(NULL, 0);
-	return r;
-}
-
-static int check_steps(struct netctl *c, const char *path, struct step *s)
-{
-	struct apply_model model;
-	int r = apply_model_load(c, &model);
-
-	for (; s && r == EXIT_OK; s = s->next) {
-		print_where(path, s->line);
-		r = apply_check(&s->c, &model);
-	}
-	print_where(NULL, 0);
-	apply_model_free(&model);
-	return r;
-}
-
-static int run_steps(const char *path, struct step *s, json_t *done)
-{
-	int r = EXIT_OK;
-
-	for (; s && r == EXIT_OK; s = s->next) {
-		json_t *result = NULL;
-
-		print_where(path, s->line);
-		s->c.take = &result;
-		r = s->c.command->run(&s->c);
-		if (r == EXIT_OK)
-			json_array_append_new(
-				done,
-				json_pack("{so so}", "command",
-					  json_string(s->text) ?: jsonline_string(s->text, strlen(s->text)),
-					  "changed",
-					  json_boolean(!json_is_false(
-						  json_object_get(json_array_get(result, 0), "changed")))));
-		json_decref(result);
-	}
-	print_where(NULL, 0);
-	return r;
-}
-
-/* The command that failed may have changed something too. */
-static void show_done(struct netctl *c, json_t *done, bool failed)
-{
-	bool changed = false;
-	json_t *o;
-	size_t i;
-
-	if (netctl_json(c, done))
-		return;
-	json_array_foreach(done, i, o)
-	{
-		if (!field_true(o, "changed"))
-			continue;
-		changed = true;
-		printf("changed: %s\n", field_text(o, "command"));
-	}
-	if (failed)
-		fputs("netctl: the commands after that line were not run\n", stderr);
-	else if (!changed)
-		printf("unchanged\n");
-}
-
-static int run_apply(struct netctl *c)
-{
-	struct step *steps = NULL;
-	const char *path = c->arg[0], *why;
-	_free_ char *text = read_all(path, &why);
-	json_t *done;
-	int r;
-
-	if (why)
-		return print_error(EXIT_FAILED, "specify a file of netctl commands, or - for standard input",
-				   "%s: %s", path, why);
-	r = parse_all(c, path, text, &steps);
-	if (r == EXIT_OK && steps)
-		r = check_steps(c, path, steps);
-	if (r == EXIT_OK) {
-		done = json_array();
-		r = run_steps(path, steps, done);
-		show_done(c, done, r != EXIT_OK);
-		json_decref(done);
-	}
-	free_steps(steps);
-	return r;
-}
-
-const struct netctl_command cmd_apply = {
-	.name = "apply",
-	.summary = "run the commands in a file and report the changes (also: -f FILE)",
-	.args = {{.value = "FILE", .kind = VALUE_FILE}},
-	.run = run_apply,
 };

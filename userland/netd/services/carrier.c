@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Only a migration moves a --data directory. For a service that is not running, netctl therefore migrates a carrier: an
+ * idle application that has the service's name, directories and rules.
+ */
+#include "services.h"
+#include "services_int.h"
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/ask.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/peers/peer.h"
+
+#define START_MS     90000
+#define POLL_MS	     500
+#define CARRIER_TIME "36500d"
+#define IDLE_MS	     60000
+
+static struct netd *netd;
+
+static bool has_directories(const struct kddm_object *service)
+{
+	const struct service_value *v = service ? service->value : NULL;
+
+	return v && service_is_definition(service) && v->goal != SERVICE_DELETE && v->flags & SERVICE_DATA;
+}
+
+static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
+{
+	const struct service_value v = kept_rules(n, service, name);
+	json_auto_t *definition = service_definition(service);
+	json_auto_t *carrier = json_pack("{s[] s[ss] sb s{so}}", "options", "command", "sleep", CARRIER_TIME,
+					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
+	json_t *dir;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "data"), i, dir) json_array_append_new(
+		json_object_get(carrier, "options"), json_sprintf("--data=%s", json_string_value(dir) ?: ""));
+	return json_dumps(carrier, JSON_COMPACT);
+}
+
+static void on_started(void *call, const struct spawn_result *result)
+{
+	if (netd->apps)
+		peer_call_answer(call, result->failure
+					       ? answer_error("see `netctl data`", "cannot move the data: %s",
+							      service_failure(result->output))
+					       : json_pack("{sb}", "carried", true));
+}
+
+static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const char *name = field_text(request, "name");
+	const struct kddm_object *service = service_find(&netd->sets, name);
+	_free_ char *definition = has_directories(service) ? carrier_definition(netd, service, name) : NULL;
+	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name, NULL},
+				  .input = definition,
+				  .output = SPAWN_CAPTURE,
+				  .limit_ms = START_MS,
+				  .done = on_started,
+				  .arg = call};
+
+	if (!definition || spawn(netd->loop, &run, NULL) < 0)
+		peer_call_answer(call, answer_error("try again", "cannot start moving the data of %s", name));
+}
+
+static bool is_carrier(struct supervisor *k)
+{
+	return field_true(json_object_get(supervisor_hello(k), "settings"), SERVICE_CARRIER);
+}
+
+static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(netd->apps), field_text(request, "name"));
+
+	if (is_carrier(k))
+		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS, supervisor_ignore,
+				NULL);
+	peer_call_answer(call, json_object());
+}
+
+/* The result is empty once the carrier is gone. */
+static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct app_value app;
+
+	if (objects_app(&netd->sets, field_text(args, "name"), &app, NULL) && !(app.flags & APP_SERVICE))
+		ask_node(netd, r, app.node, "service-carry-end", json_incref(args), ASK_MS);
+	else
+		ctl_ok(r, NULL);
+}
+
+/* The result is empty unless the name is that of a service with directories that is not running. */
+static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
+{
+	const char *name = field_text(args, "name");
+	const struct kddm_object *service = service_find(&netd->sets, name);
+	const uint32_t node = has_directories(service) && !objects_app(&netd->sets, name, NULL, NULL)
+				      ? assign_data_node(netd, service)
+				      : 0;
+
+	if (!node)
+		ctl_ok(r, NULL);
+	else if (member_is_shut_down(netd->member))
+		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
+			 "%s: its data cannot move while the cluster is shut down", name);
+	else if (!member_alive(netd->member, node))
+		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
+			 "%s: its data is on node %s, which is not up", name,
+			 member_name(netd->member, node));
+	else if (member_require_level(netd->member, r, LEVEL_0_4,
+				      "migrations of the data of a stopped service"))
+		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
+}
+
+bool carrier_is_likely(const struct app_value *app)
+{
+	return !strcmp(app->cmd, "sleep " CARRIER_TIME);
+}
+
+bool carrier_is_abandoned(struct netd *n, const char *name, const struct app_value *app)
+{
+	const int64_t used_ms = (int64_t)(app->moved_ms ?: app->since_ms);
+
+	if (!is_carrier(supervisors_find(apps_supervisors(n->apps), name)))
+		return false;
+	services_wake(POLL_MS);
+	return !objects_move(&n->sets, name, NULL, NULL) &&
+	       (app->node != app->origin || llabs(realtime_ms() - used_ms) >= IDLE_MS);
+}
+
+bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (!node || !has_directories(obj) || assign_data_node(n, obj) != node)
+			continue;
+		ctl_fail(r, CTL_FAILED,
+			 member_alive(n->member, node)
+				 ? "run `netctl drain` first, or use --force to give the data up"
+				 : "start the node, return to an old copy with `netctl data revert`, or use "
+				   "--force",
+			 "node %s has the only current data of service %.*s", member_name(n->member, node),
+			 (int)obj->key_len, (const char *)obj->key);
+		return true;
+	}
+	return false;
+}
+
+int carrier_start(struct netd *n)
+{
+	netd = n;
+	ctl_register(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);
+	ctl_register(n->ctl, "service-carry-end", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_end, n);
+	return peer_handle(n->peers, "service-carry", peer_carry, n)
+		       ?: peer_handle(n->peers, "service-carry-end", peer_end, n);
+}

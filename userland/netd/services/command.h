@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* A command that changes a service: it catches up, is checked, writes its change and waits for the result. */
+#ifndef SSI_SERVICES_COMMAND_H
+#define SSI_SERVICES_COMMAND_H
+
+#include "services_int.h"
+
+enum verb {
+	VERB_ADD,
+	VERB_ROLLBACK,
+	VERB_AWAIT, /* waits for a definition that an earlier command has stored */
+	VERB_START,
+	VERB_STOP,
+	VERB_RESTART,
+	VERB_DEL,
+};
+
+struct command {
+	struct command *next;
+	struct netd *netd;
+	struct ctl_request *request;
+	enum verb verb;
+	char name[APP_NAME_MAX];
+	json_t *args;
+	json_t *definition; /* NULL unless the command names one */
+	struct service_value
+		wanted; /* with `definition`, the request; after the write, the value that was stored */
+	bool changed, has_previous;
+	size_t kills;		    /* see service_kills_mark() */
+	uint64_t begun_ms, live_ms; /* uv_now(); the latter is when this node last had a lease */
+};
+
+/* service_cmd.c */
+void command_free(struct command *c);
+
+/* service_check.c: sets `definition` and `wanted`. Returns false after failing the request. */
+bool command_check(struct command *c);
+
+/* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
+int command_change(struct command *c, struct kddm_batch *b, struct service_value *v);
+
+/* service_wait.c: takes over the command after its write, and answers it. */
+void command_wait(struct command *c);
+
+#endif

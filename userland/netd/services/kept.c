@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Stores what the first start of an instance has resolved, and gives it to the later starts. */
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "services_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/sets/kept_table.h"
+
+#define RETRY_MS 100
+#define USE_MS	 120000 /* less than the time after which the file store removes an unused image */
+
+static json_t *writing; /* {APP: true}; "" stands for kept_prune() */
+static struct later *next_use;
+
+bool kept_is_usable(struct netd *n)
+{
+	return kddm_count(n->sets.kept) || member_all_have_level(n->member, LEVEL_0_4);
+}
+
+/* ---- reading ---- */
+
+struct service_value kept_rules(struct netd *n, const struct kddm_object *service, const char *app)
+{
+	json_auto_t *kept = kept_get(&n->sets, app);
+	struct service_value v = *(const struct service_value *)service->value;
+
+	app_rules_parse(json_object_get(kept, "rules"), &v.rules);
+	return v;
+}
+
+char *kept_definition(struct netd *n, const struct kddm_object *service, const char *app)
+{
+	const struct service_value *v = service->value;
+	json_auto_t *definition = service_definition(service);
+	char name[APP_NAME_MAX];
+	json_t *kept;
+
+	service_name(service, name);
+	kept = kept_get(&n->sets, name);
+	json_object_update_new(kept, kept_get(&n->sets, app));
+	json_object_set_new(kept, "many_files", json_boolean(!(v->flags & SERVICE_DEFAULT_FILES)));
+	json_object_set_new(definition, "kept", kept);
+	return json_dumps(definition, JSON_COMPACT);
+}
+
+/* ---- writing ---- */
+
+static void on_stored(void *key, const struct kddm_result *result)
+{
+	json_object_del(writing, key);
+	free(key);
+	services_wake(kddm_result_error(result) ? RETRY_MS : 0);
+}
+
+static void submit(struct kddm_batch *b, const char *key)
+{
+	json_object_set(writing, key, json_true());
+	kddm_submit(b, on_stored, must(strdup(key)));
+}
+
+/* An exported file provides only the digest. */
+static enum kept_state add_image(json_t *kept, json_t *used)
+{
+	json_t *image = json_object_get(kept, "image");
+
+	if (field_string(image, "reference") &&
+	    !field_equals(used, "reference", field_text(image, "reference")))
+		image = NULL; /* ssi-run has ignored it too */
+	if (used && image && !field_equals(image, "digest", field_text(used, "digest")))
+		return KEPT_OTHER_IMAGE;
+	if (!used || field_string(image, "file"))
+		return KEPT_STORED;
+	json_object_del(kept, "pull");
+	json_object_set_new(kept, "image",
+			    json_pack("{ss ss ss}", "reference", field_text(used, "reference"), "digest",
+				      field_text(used, "digest"), "file", field_text(used, "file")));
+	return KEPT_PENDING;
+}
+
+/* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
+enum kept_state kept_store(struct netd *n, const struct instance *i, const struct app_value *app)
+{
+	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), i->value.app);
+	json_auto_t *common = kept_get(&n->sets, i->service);
+	json_auto_t *own = strcmp(i->service, i->value.app) ? kept_get(&n->sets, i->value.app)
+							    : json_incref(common);
+	const enum kept_state image = add_image(common, json_object_get(supervisor_hello(k), "image"));
+	const bool lacks_home = !field_string(own, "home");
+	struct kddm_batch *b;
+
+	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home))
+		return image;
+	if (!kept_is_usable(n))
+		return KEPT_STORED;
+	if (json_object_get(writing, i->value.app))
+		return KEPT_PENDING;
+	b = kddm_batch_new(n->kddm, true);
+	if (lacks_home)
+		json_object_set_new(own, "home", json_string(app_home(n, app)));
+	if (lacks_home && own != common)
+		kept_put(b, &n->sets, i->value.app, own);
+	if (image == KEPT_PENDING || own == common)
+		kept_put(b, &n->sets, i->service, common);
+	submit(b, i->value.app);
+	return KEPT_PENDING;
+}
+
+void kept_prune(struct netd *n)
+{
+	const struct kddm_object *obj = json_object_get(writing, "") ? NULL : kddm_first(n->sets.kept);
+	struct kddm_batch *b = NULL;
+	char name[APP_NAME_MAX];
+
+	for (; obj; obj = kddm_next(n->sets.kept, obj)) {
+		kept_service(obj, name);
+		if (*name ? service_find(&n->sets, name) != NULL : kddm_count(n->sets.services) > 0)
+			continue;
+		b = b ?: kddm_batch_new(n->kddm, false);
+		kddm_remove(b, n->sets.kept, obj->key, obj->key_len, obj->version);
+	}
+	if (b)
+		submit(b, "");
+}
+
+/* ---- images that no instance is running from ---- */
+
+static void mark_used(json_t *image)
+{
+	char path[PATH_MAX];
+
+	field_copy(image, "file", path, sizeof(path));
+	if (*path)
+		utimensat(AT_FDCWD, dirname(path), NULL, AT_SYMLINK_NOFOLLOW);
+}
+
+static void use_images(void *arg)
+{
+	const struct kddm_object *obj;
+	struct netd *n = arg;
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		json_auto_t *kept = NULL;
+
+		service_name(obj, name);
+		kept = service_is_definition(obj) ? kept_get(&n->sets, name) : NULL;
+		mark_used(json_object_get(kept, "image"));
+		mark_used(json_object_get(kept, "previous_image"));
+	}
+	next_use = later_call(n->loop, USE_MS, use_images, n);
+}
+
+void kept_start(struct netd *n)
+{
+	writing = json_object();
+	next_use = later_call(n->loop, USE_MS, use_images, n);
+}
+
+void kept_stop(void)
+{
+	later_cancel(&next_use);
+}

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The order in which services start and stop: --after, and the shutdown of the cluster. */
+#include "services_int.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member_shutdown.h"
+
+/* {SERVICE: [SERVICE]}, for the services with --after. NULL until it is needed. */
+static json_t *cached_graph;
+
+void order_forget(void)
+{
+	json_decref(cached_graph);
+	cached_graph = NULL;
+}
+
+static json_t *graph_of(struct netd *n)
+{
+	const struct kddm_object *obj;
+
+	if (cached_graph)
+		return cached_graph;
+	cached_graph = json_object();
+	kddm_for_each(n->sets.services, obj)
+	{
+		const struct service_value *v = obj->value;
+		json_auto_t *definition = service_is_definition(obj) && v->flags & SERVICE_AFTER
+						  ? service_definition(obj)
+						  : NULL;
+
+		if (definition)
+			json_object_setn(cached_graph, obj->key, obj->key_len,
+					 json_object_get(definition, "after"));
+	}
+	return cached_graph;
+}
+
+static const char *name_at(json_t *list, size_t i)
+{
+	return json_string_value(json_array_get(list, i));
+}
+
+/* Returns a new object whose keys are all services to which the edges of `graph` lead from `name`. */
+static json_t *reachable(json_t *graph, const char *name)
+{
+	json_auto_t *queue = json_pack("[s]", name);
+	json_t *seen = json_object();
+
+	for (size_t at = 0; name_at(queue, at); at++) {
+		json_t *next = json_object_get(graph, name_at(queue, at));
+
+		for (size_t i = 0; name_at(next, i); i++)
+			if (!json_object_get(seen, name_at(next, i)) &&
+			    json_object_set(seen, name_at(next, i), json_true()) == 0)
+				json_array_append(queue, json_array_get(next, i));
+	}
+	return seen;
+}
+
+static json_t *reversed(json_t *graph)
+{
+	json_t *result = json_object(), *after;
+	const char *name;
+
+	json_object_foreach(graph, name, after)
+	{
+		for (size_t i = 0; name_at(after, i); i++) {
+			if (!json_object_get(result, name_at(after, i)))
+				json_object_set_new(result, name_at(after, i), json_array());
+			json_array_append_new(json_object_get(result, name_at(after, i)), json_string(name));
+		}
+	}
+	return result;
+}
+
+/* ---- starting ---- */
+
+/* After a power cut, the tables still show the instances that were running before. */
+static bool is_ready(struct netd *n, const struct instance_value *v)
+{
+	struct app_value app;
+
+	return v->state == INSTANCE_RUNNING && objects_app(&n->sets, v->app, &app, NULL) &&
+	       !(app.flags & APP_FAILING) && !member_is_unheard(n->member, app.node);
+}
+
+/* Returns the effect of the service `name` on one that starts after it. */
+static enum order effect_of(struct netd *n, const char *name)
+{
+	const struct kddm_object *service = service_find(&n->sets, name);
+	const struct service_value *s = service ? service->value : NULL;
+	enum order best = ORDER_BLOCKED;
+
+	if (!s || s->goal != SERVICE_RUN)
+		return ORDER_HALT;
+	for (unsigned int i = 0; i < s->instances; i++) {
+		const struct kddm_object *obj = instance_find(&n->sets, name, i);
+		const struct instance_value *v = obj ? obj->value : NULL;
+
+		if (v && is_ready(n, v))
+			return ORDER_GO;
+		if (!v || v->serial != s->serial || v->state == INSTANCE_RUNNING ||
+		    (*v->waits ? v->ordered : !v->failures))
+			best = ORDER_SOON;
+	}
+	return best;
+}
+
+static enum order explain(char why[WHY_SIZE], enum order order, const char *name)
+{
+	if (why)
+		snprintf(why, WHY_SIZE, "it starts after service %s, which is %s", name,
+			 order == ORDER_HALT ? "stopped" : "not ready");
+	return order;
+}
+
+/* The service waits for `name`, and for all that `name` waits for in turn. */
+static bool is_blocked(struct netd *n, const char *name, json_t *seen)
+{
+	const enum order effect = json_object_get(seen, name) ? ORDER_GO : effect_of(n, name);
+	json_t *after = json_object_get(graph_of(n), name);
+
+	json_object_set(seen, name, json_true());
+	for (size_t i = 0; effect == ORDER_SOON && name_at(after, i); i++)
+		if (is_blocked(n, name_at(after, i), seen))
+			return true;
+	return effect == ORDER_BLOCKED;
+}
+
+enum order order_of(struct netd *n, const char *name, char why[WHY_SIZE])
+{
+	json_t *after = json_object_get(graph_of(n), name), *unused;
+	json_auto_t *all = after ? reachable(graph_of(n), name) : NULL, *seen = after ? json_object() : NULL;
+	const char *other, *awaited = NULL;
+
+	if (member_is_shut_down(n->member)) {
+		if (why)
+			strcpy(why, "the cluster is shut down");
+		return ORDER_HALT;
+	}
+	json_object_foreach(all, other, unused)
+	{
+		if (effect_of(n, other) == ORDER_HALT)
+			return explain(why, ORDER_HALT, other);
+	}
+	for (size_t i = 0; (other = name_at(after, i)); i++) {
+		if (is_blocked(n, other, seen))
+			return explain(why, ORDER_BLOCKED, other);
+		awaited = awaited ?: effect_of(n, other) == ORDER_GO ? NULL : other;
+	}
+	return awaited ? explain(why, ORDER_SOON, awaited) : ORDER_GO;
+}
+
+/* ---- stopping ---- */
+
+json_t *order_dependents(struct netd *n, const char *name)
+{
+	json_auto_t *graph = reversed(graph_of(n));
+
+	return reachable(graph, name);
+}
+
+bool order_dependents_run(struct netd *n, const char *name)
+{
+	json_auto_t *dependents = order_dependents(n, name);
+	const struct kddm_object *obj = json_object_size(dependents) ? kddm_first(n->sets.services) : NULL;
+	char other[APP_NAME_MAX];
+
+	for (; obj; obj = kddm_next(n->sets.services, obj)) {
+		service_name(obj, other);
+		if (obj->owner && json_object_get(dependents, other))
+			return true;
+	}
+	return false;
+}
+
+/* ---- changing the order ---- */
+
+static bool is_declared(struct netd *n, const char *name, json_t *earlier)
+{
+	const struct kddm_object *obj = service_find(&n->sets, name);
+
+	if (json_object_get(earlier, name))
+		return !json_is_null(json_object_get(earlier, name));
+	return obj && ((const struct service_value *)obj->value)->goal != SERVICE_DELETE;
+}
+
+json_t *order_refusal(struct netd *n, const char *name, json_t *after, json_t *earlier)
+{
+	json_auto_t *graph = json_copy(graph_of(n)), *backwards = NULL, *dependents = NULL;
+	const char *other;
+	json_t *unused;
+
+	json_object_update(graph, earlier);
+	backwards = reversed(graph);
+	dependents = reachable(backwards, name);
+	json_object_foreach(dependents, other, unused)
+	{
+		if (!after && is_declared(n, other, earlier))
+			return json_sprintf("service %s starts after it", other);
+	}
+	for (size_t i = 0; (other = name_at(after, i)); i++) {
+		if (!strcmp(other, name) || json_object_get(dependents, other))
+			return json_sprintf("--after %s would form a cycle", other);
+		if (!is_declared(n, other, earlier))
+			return json_sprintf("--after %.80s: no such service", other);
+	}
+	return NULL;
+}

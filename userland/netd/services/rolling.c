@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Collects the facts that decide when a running instance is stopped for a restart or a new definition. */
+#include <sys/param.h>
+
+#include "services_int.h"
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/peers/peer.h"
+
+#define MIN_HEALTHY_MS 10000
+#define ALONE_MS       2000
+#define TRIAL_MS       3600000 /* the import of an image can take long */
+
+/* A local instance that is outdated. */
+struct candidate {
+	struct candidate *next;
+	char app[APP_NAME_MAX];
+	bool is_seen;	 /* in this examination */
+	uint64_t serial; /* of the service; the trial is repeated after each command */
+	enum trial_state trial;
+	uint32_t node;		/* where the instance would start again, and the trial runs */
+	uintptr_t id;		/* of the trial that is running */
+	char failure[WHY_SIZE]; /* of the last trial, or "" */
+	uint64_t tried_ms;	/* uv_now() */
+	uint64_t stable_ms;	/* uv_now() since which the restarted instances have been healthy, or 0 */
+	uint64_t alone_ms;	/* uv_now() since which no other instance has served or migrated, or 0 */
+	uint64_t starts;	/* the sum of their start times */
+};
+
+static struct netd *netd;
+static struct candidate *candidates;
+
+static struct candidate *candidate_of(const char *app, uint64_t serial)
+{
+	struct candidate *c = candidates;
+
+	while (c && (strcmp(c->app, app) || c->serial != serial))
+		c = c->next;
+	if (!c) {
+		c = must(calloc(1, sizeof(*c)));
+		*c = (struct candidate){.next = candidates, .serial = serial};
+		snprintf(c->app, sizeof(c->app), "%s", app);
+		candidates = c;
+	}
+	c->is_seen = true;
+	return c;
+}
+
+void rolling_sweep(void)
+{
+	for (struct candidate **link = &candidates, *c; (c = *link);) {
+		if (c->is_seen) {
+			c->is_seen = false;
+			link = &c->next;
+			continue;
+		}
+		*link = c->next;
+		free(c);
+	}
+}
+
+/* ---- the trial ---- */
+
+static void on_tried(void *call, const struct spawn_result *result)
+{
+	const char *why = *result->output ? service_failure(result->output) : "ssi-run has failed";
+
+	if (netd->apps)
+		peer_call_answer(
+			call, json_pack("{so*}", "failure",
+					result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8)
+							: NULL));
+}
+
+static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION,
+						     (char *)field_text(request, "app"), NULL},
+				  .input = field_text(request, "definition"),
+				  .output = SPAWN_CAPTURE,
+				  .limit_ms = TRIAL_MS,
+				  .done = on_tried,
+				  .arg = call};
+
+	if (spawn(netd->loop, &run, NULL) < 0)
+		on_tried(call, &(struct spawn_result){.failure = "failed",
+						      .output = (char[]){"cannot run ssi-run"}});
+}
+
+/* A node of release 0.3 answers with an error, and cannot be checked. */
+static void on_verdict(void *id, int status, json_t *answer)
+{
+	const char *failure = status < 0 ? "the node does not respond" : field_string(answer, "failure");
+	struct candidate *c = candidates;
+
+	while (c && c->id != (uintptr_t)id)
+		c = c->next;
+	if (!c || !netd->apps)
+		return;
+	c->trial = failure ? TRIAL_DUE : TRIAL_PASSED;
+	c->tried_ms = uv_now(netd->loop);
+	*c->failure = '\0';
+	if (failure)
+		snprintf(c->failure, sizeof(c->failure), "on %s, %s", member_name(netd->member, c->node),
+			 failure);
+	services_wake(0);
+}
+
+void rolling_try(struct netd *n, const char *app, const struct kddm_object *service)
+{
+	static uintptr_t last_id;
+	struct candidate *c = candidate_of(app, ((const struct service_value *)service->value)->serial);
+	_free_ char *definition = kept_definition(n, service, app);
+	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
+
+	c->trial = TRIAL_RUNS;
+	c->id = ++last_id;
+	peer_call(n->peers, c->node, "service-try", request, TRIAL_MS, on_verdict, (void *)c->id);
+}
+
+/* Returns the failure of the last trial until the next one is due. */
+static const char *recent_failure(struct netd *n, struct candidate *c)
+{
+	if (!*c->failure || c->trial != TRIAL_DUE)
+		return NULL;
+	if (uv_now(n->loop) >= c->tried_ms + BACKOFF_MAX_MS)
+		return NULL;
+	services_wake(c->tried_ms + BACKOFF_MAX_MS - uv_now(n->loop));
+	return c->failure;
+}
+
+/* ---- the other instances ---- */
+
+/* A node of release 0.3 restarts its instance in the order of the indexes, even if it is idle. */
+static bool gets_clients(struct netd *n, const struct app_value *app)
+{
+	return !member_has_level(n->member, app->node, LEVEL_0_4) ||
+	       (app->share != 1 && !(app->flags & APP_FROZEN) && !member_drained(n->member, app->node));
+}
+
+struct sibling *siblings_of(struct netd *n, const char *service, unsigned int count)
+{
+	struct sibling *all = must(calloc(count + 1, sizeof(*all)));
+	struct app_value app;
+
+	for (struct sibling *s = all; s < all + count; s++) {
+		const struct kddm_object *obj = instance_find(&n->sets, service, (unsigned int)(s - all));
+
+		s->value = obj ? obj->value : NULL;
+		s->healthy = obj && s->value->state == INSTANCE_RUNNING &&
+			     objects_app(&n->sets, s->value->app, &app, NULL) && !(app.flags & APP_FAILING);
+		s->serves = s->healthy && gets_clients(n, &app);
+	}
+	return all;
+}
+
+/* This node measures the time itself, so that neither another node's clock nor its release matters. */
+static bool others_are_stable(struct netd *n, struct candidate *c, const struct kddm_object *service,
+			      const struct sibling *all)
+{
+	const struct service_value *s = service->value;
+	json_auto_t *definition = service_definition(service);
+	json_t *given = json_object_get(definition, "min_healthy_ms");
+	uint64_t starts = 0, now = uv_now(n->loop), until;
+
+	for (unsigned int i = 0; i < s->instances; i++)
+		starts += all[i].value && !instance_outdated(s, all[i].value) ? all[i].value->since_ms : 0;
+	if (!c->stable_ms || starts != c->starts)
+		c->stable_ms = now;
+	c->starts = starts;
+	until = c->stable_ms + (given ? (uint64_t)json_integer_value(given) : MIN_HEALTHY_MS);
+	if (now < until)
+		services_wake(until - now);
+	return now >= until;
+}
+
+/* An instance on a drained node serves again as soon as the drain has migrated it. */
+static bool may_get_company(struct netd *n, struct candidate *c, const struct service_value *s,
+			    const struct sibling *all)
+{
+	const uint64_t now = uv_now(n->loop);
+
+	for (unsigned int i = 0; i < s->instances; i++)
+		if (!c->alone_ms || objects_move(&n->sets, all[i].value->app, NULL, NULL))
+			c->alone_ms = now;
+	if (now - c->alone_ms >= ALONE_MS)
+		return false;
+	services_wake(c->alone_ms + ALONE_MS - now);
+	return true;
+}
+
+void rolling_facts(struct netd *n, const struct instance *i, const struct kddm_object *service,
+		   struct instance_facts *f, char why[WHY_SIZE])
+{
+	const struct service_value *s = service->value;
+	struct candidate *c = candidate_of(i->value.app, s->serial);
+	_free_ struct sibling *all = siblings_of(n, i->service, s->instances);
+	const enum order order = order_of(n, i->service, why);
+	const uint32_t node = order > ORDER_SOON ? 0 : assign_next_node(n, i, service, f->self, why);
+
+	if (node != c->node) {
+		c->node = node;
+		c->trial = TRIAL_DUE;
+		c->id = 0;
+		*c->failure = '\0';
+	}
+	if (!node)
+		services_wake(BACKOFF_MAX_MS / 30); /* the state of a link is in no table */
+	f->obstacle = node ? recent_failure(n, c) : why;
+	f->trial = c->trial;
+	f->turn = order == ORDER_GO ? instance_turn(s, all, i->value.index) : TURN_LATER;
+	if (f->turn != TURN_NEVER)
+		c->alone_ms = 0;
+	else if (may_get_company(n, c, s, all))
+		f->turn = TURN_LATER;
+	if (f->turn != TURN_IF_STABLE)
+		c->stable_ms = 0;
+	else if (others_are_stable(n, c, service, all))
+		f->turn = TURN_NOW;
+}
+
+static void rewrite(struct netd *n, struct kddm_batch *b, const struct kddm_object *obj)
+{
+	kddm_put(b, n->sets.services, obj->key, obj->key_len, obj->value, obj->value_len, obj->version);
+}
+
+/* The service's object orders the decisions of all nodes. The other record is that of an instance that takes the clients. */
+void rolling_guard(struct netd *n, struct kddm_batch *b, const struct instance *i,
+		   const struct kddm_object *service)
+{
+	const unsigned int count = ((const struct service_value *)service->value)->instances;
+	_free_ struct sibling *all = siblings_of(n, i->service, count);
+	unsigned int other = 0;
+
+	rewrite(n, b, service);
+	while (other < count && (other == i->value.index || !all[other].serves))
+		other++;
+	if (other < count)
+		rewrite(n, b, instance_find(&n->sets, i->service, other));
+}
+
+void rolling_redirect(struct netd *n, struct kddm_batch *b, const struct instance *i,
+		      const struct service_value *service)
+{
+	_free_ struct sibling *all = siblings_of(n, i->service, service->instances);
+	const struct kddm_object *obj;
+	bool has_successor = false;
+	struct app_value app;
+
+	for (unsigned int other = 0; other < service->instances; other++)
+		has_successor |= other != i->value.index && all[other].serves;
+	if (!has_successor || !objects_app(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
+		return;
+	app.share = 1;
+	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
+}
+
+int rolling_start(struct netd *n)
+{
+	netd = n;
+	return peer_handle(n->peers, "service-try", peer_try, n);
+}

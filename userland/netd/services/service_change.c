@@ -1,0 +1,309 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Builds the log entry of a command: the service's object, what the service keeps, and the indexes of its instances. */
+#include <errno.h>
+
+#include "command.h"
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/kept_table.h"
+
+struct change {
+	struct command *command;
+	const struct objects *sets;
+	struct kddm_batch *batch;
+	const struct kddm_object *service; /* NULL if there is none */
+	struct service_value was, *is;
+	json_t *old, *definition; /* `old` is NULL for a new service */
+	bool redefines;
+	bool is_undoable; /* the old state becomes the one to which a rollback returns */
+	bool restarts;
+};
+
+/* ---- the service's object ---- */
+
+static bool needs_restart(json_t *old, json_t *definition)
+{
+	json_auto_t *a = json_copy(old), *b = json_copy(definition);
+
+	service_remove_ordering(a);
+	service_remove_ordering(b);
+	return !json_equal(a, b);
+}
+
+static void apply_definition(struct change *ch)
+{
+	const struct command *c = ch->command;
+	json_auto_t *kept = kept_get(ch->sets, c->name);
+	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : NULL;
+	struct service_value *v = ch->is;
+
+	ch->restarts = needs_restart(ch->old, ch->definition) ||
+		       (earlier_image && !json_equal(earlier_image, json_object_get(kept, "image")));
+	ch->redefines = ch->old && (ch->restarts || !json_equal(ch->old, ch->definition));
+	if (field_true(c->args, "stopped"))
+		v->goal = SERVICE_STOP;
+	else if (!ch->old)
+		v->goal = SERVICE_RUN;
+	v->instances = c->wanted.instances;
+	if (ch->old && !ch->redefines)
+		return;
+	v->text_at = sizeof(*v);
+	v->first_node = c->wanted.first_node ?: c->wanted.flags & SERVICE_DATA ? v->first_node : 0;
+	v->flags = ch->restarts ? c->wanted.flags
+				: (v->flags & ~SERVICE_AFTER) | (c->wanted.flags & SERVICE_AFTER);
+	v->rules = c->wanted.rules;
+}
+
+static bool all_running(const struct change *ch)
+{
+	for (unsigned int i = 0; i < ch->is->instances; i++) {
+		const struct kddm_object *obj = instance_find(ch->sets, ch->command->name, i);
+		const struct instance_value *v = obj ? obj->value : NULL;
+
+		if (!v || v->state != INSTANCE_RUNNING || *v->waits)
+			return false;
+	}
+	return true;
+}
+
+/* After a change that has failed, a rollback must still find the definition that some instances run. */
+static bool previous_still_runs(const struct change *ch)
+{
+	const struct kddm_object *previous = kept_previous(ch->sets, ch->command->name);
+	const uint64_t generation = previous ? ((const struct service_value *)previous->value)->generation
+					     : ch->was.generation;
+
+	for (unsigned int i = 0; generation != ch->was.generation && i < ch->was.instances; i++) {
+		const struct kddm_object *obj = instance_find(ch->sets, ch->command->name, i);
+		const struct instance_value *v = obj ? obj->value : NULL;
+
+		if (v && v->state == INSTANCE_RUNNING && v->generation == generation)
+			return true;
+	}
+	return false;
+}
+
+/* Returns true if the command changes the service. */
+static bool apply_verb(struct change *ch)
+{
+	const struct command *c = ch->command;
+	const bool retries = c->verb == VERB_START || (c->verb == VERB_AWAIT && field_true(c->args, "retry"));
+	json_auto_t *kept = kept_get(ch->sets, c->name);
+	struct service_value *v = ch->is;
+
+	if (c->verb == VERB_ADD || c->verb == VERB_ROLLBACK)
+		apply_definition(ch);
+	else if (c->verb != VERB_AWAIT)
+		v->goal = c->verb == VERB_STOP	? SERVICE_STOP
+			  : c->verb == VERB_DEL ? SERVICE_DELETE
+						: SERVICE_RUN;
+	ch->restarts |= c->verb == VERB_RESTART || (ch->was.goal != SERVICE_RUN && v->goal == SERVICE_RUN);
+	ch->redefines |= field_true(c->args, "pull") && json_object_get(kept, "image");
+	if (!ch->restarts && !ch->redefines && !(retries && !all_running(ch)) &&
+	    !memcmp(&ch->was, v, sizeof(*v)))
+		return false;
+	ch->is_undoable = ch->old && (ch->redefines || v->instances != ch->was.instances) &&
+			  (c->verb == VERB_ROLLBACK || !previous_still_runs(ch));
+	v->serial++;
+	/* A rollback leaves the instances alone that still run the previous definition. */
+	if (ch->restarts)
+		v->generation = c->verb == VERB_ROLLBACK ? c->wanted.generation : v->serial;
+	return true;
+}
+
+static int put_service(const struct change *ch)
+{
+	union {
+		struct service_value head;
+		char bytes[KDDM_VALUE_MAX];
+	} value = {.head = *ch->is};
+	size_t len =
+		json_dumpb(ch->definition, value.bytes + sizeof(value.head), SERVICE_TEXT_MAX, JSON_COMPACT);
+	const char *name = ch->command->name;
+	int err = -E2BIG;
+
+	value.head.text_at = sizeof(value.head);
+	if (len && len <= SERVICE_TEXT_MAX) {
+		value.bytes[sizeof(value.head) + len] = '\0';
+		err = kddm_put(ch->batch, ch->sets->services, name, strlen(name), &value,
+			       sizeof(value.head) + len + 1,
+			       ch->service ? ch->service->version : KDDM_ABSENT);
+	}
+	explicit_bzero(&value, sizeof(value));
+	return err;
+}
+
+/* ---- what the service keeps ---- */
+
+static bool option_changes(const struct change *ch, const char *option)
+{
+	return strcmp(service_option(ch->old, option) ?: "", service_option(ch->definition, option) ?: "");
+}
+
+/* An item is resolved again only if the option that it comes from has changed. */
+static void forget_changed(const struct change *ch, json_t *kept)
+{
+	const bool renames = (ch->was.flags ^ ch->is->flags) & SERVICE_SHARED;
+
+	if (renames || option_changes(ch, "--home") ||
+	    strcmp(field_text(ch->old, "node"), field_text(ch->definition, "node")))
+		json_object_del(kept, "home");
+	if (renames || option_changes(ch, "--weight"))
+		json_object_del(kept, "weight");
+	if (renames || memcmp(&ch->was.rules, &ch->is->rules, sizeof(ch->is->rules)))
+		json_object_del(kept, "rules");
+}
+
+static void set_or_remove(json_t *object, const char *key, json_t *value)
+{
+	if (value)
+		json_object_set(object, key, value);
+	else
+		json_object_del(object, key);
+}
+
+static void change_image(const struct change *ch, json_t *kept)
+{
+	json_auto_t *image = json_incref(json_object_get(kept, "image"));
+	const bool was_pulling = field_true(kept, "pull");
+	const bool pulls =
+		field_true(ch->command->args, "pull") ||
+		(ch->restarts && !strcmp(service_option(ch->definition, "--pull") ?: "", "always"));
+
+	if (ch->command->verb == VERB_ROLLBACK) {
+		set_or_remove(kept, "image",
+			      json_object_get(kept, "previous_image")
+				      ?: option_changes(ch, "--image") ? NULL
+								       : image);
+		json_object_del(kept, "pull");
+	} else if (pulls || option_changes(ch, "--image")) {
+		json_object_del(kept, "image");
+		set_or_remove(kept, "pull", pulls ? json_true() : NULL);
+	}
+	/* While a pull is pending, the instances still run the previous image. */
+	if (ch->is_undoable && (image || !was_pulling))
+		set_or_remove(kept, "previous_image", image);
+}
+
+/* A new service begins with the values of --resolved. */
+static json_t *first_kept(const struct change *ch)
+{
+	json_t *resolved = json_object_get(ch->command->args, "resolved");
+	const char *digest = field_string(resolved, "digest");
+
+	return json_pack("{ss* so*}", "home", field_string(resolved, "home"), "image",
+			 digest ? json_pack("{ss}", "digest", digest) : NULL);
+}
+
+/* Updates the objects of the backends, and removes all that a deleted service of this name has left. */
+static int put_other_kept(const struct change *ch)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+	int err = 0;
+
+	kddm_for_each(ch->sets->kept, obj)
+	{
+		json_auto_t *kept = NULL;
+
+		kept_service(obj, name);
+		if (err || strcmp(name, ch->command->name) || obj->key_len == strlen(name))
+			continue;
+		if (!ch->old) {
+			err = kddm_remove(ch->batch, ch->sets->kept, obj->key, obj->key_len, KDDM_ANY);
+		} else if (memchr(obj->key, '@', obj->key_len)) {
+			objects_name(obj, name);
+			kept = kept_get(ch->sets, name);
+			forget_changed(ch, kept);
+			err = kept_put(ch->batch, ch->sets, name, kept);
+		}
+	}
+	return err;
+}
+
+static int put_kept(const struct change *ch)
+{
+	json_auto_t *kept = ch->old ? kept_get(ch->sets, ch->command->name) : first_kept(ch),
+		    *empty = json_object();
+	int err = 0;
+
+	if (ch->is->goal == SERVICE_DELETE || (ch->is->flags & SERVICE_AFTER && (ch->redefines || !ch->old)))
+		err = kept_put(ch->batch, ch->sets, KEPT_ORDER, empty);
+	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
+		return err;
+	if (ch->old) {
+		forget_changed(ch, kept);
+		change_image(ch, kept);
+	}
+	if (ch->is_undoable)
+		err = err ?: kept_put_previous(ch->batch, ch->sets, ch->service);
+	return err ?: kept_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
+}
+
+/* ---- fewer instances ---- */
+
+/* Gives the record at `from`, which may be absent, the index `to`. */
+static int renumber(const struct change *ch, unsigned int from, unsigned int to)
+{
+	const struct kddm_object *source = instance_find(ch->sets, ch->command->name, from),
+				 *target = instance_find(ch->sets, ch->command->name, to);
+	const uint64_t version = target ? target->version : KDDM_ABSENT;
+	char key[INSTANCE_KEY_SIZE];
+	struct instance_value v;
+
+	instance_key(ch->command->name, to, key);
+	if (!source)
+		return kddm_remove(ch->batch, ch->sets->services, key, strlen(key), version);
+	object_read(source, &v, sizeof(v));
+	v.index = (uint16_t)to;
+	return kddm_grab(ch->batch, ch->sets->services, key, strlen(key), &v, sizeof(v), version,
+			 source->owner);
+}
+
+/* Swaps the worst instance that would stay with the best that would go, as long as that is a gain. */
+static int keep_best_instances(const struct change *ch)
+{
+	_free_ struct sibling *all = siblings_of(ch->command->netd, ch->command->name, ch->was.instances);
+	int worth[SERVICE_INSTANCES_MAX], err = 0;
+	const unsigned int count = ch->is->instances;
+
+	for (unsigned int i = 0; i < ch->was.instances; i++)
+		worth[i] = instance_worth(ch->is, &all[i]);
+	while (!err) {
+		unsigned int worst = 0, best = count;
+
+		for (unsigned int i = 0; i < ch->was.instances; i++) {
+			worst = i < count && worth[i] < worth[worst] ? i : worst;
+			best = i >= count && worth[i] > worth[best] ? i : best;
+		}
+		if (worth[best] <= worth[worst])
+			break;
+		err = renumber(ch, best, worst) ?: renumber(ch, worst, best);
+		worth[worst] = worth[best];
+		worth[best] = 0;
+	}
+	return err;
+}
+
+int command_change(struct command *c, struct kddm_batch *b, struct service_value *v)
+{
+	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
+	struct change ch = {.command = c, .sets = &c->netd->sets, .batch = b, .service = obj, .is = v};
+	json_auto_t *stored = obj ? service_definition(obj) : NULL;
+	int err;
+
+	*v = ch.was = obj ? *(const struct service_value *)obj->value
+			  : (struct service_value){.goal = SERVICE_DELETE};
+	ch.old = ch.was.goal == SERVICE_DELETE ? NULL : stored;
+	ch.definition = c->definition ?: stored;
+	if (!apply_verb(&ch))
+		return KDDM_NO_CHANGE;
+	err = put_service(&ch);
+	if (!err && kept_is_usable(c->netd)) {
+		c->has_previous = ch.redefines || ch.is_undoable;
+		err = put_kept(&ch);
+	}
+	return err ?: v->instances < ch.was.instances ? keep_best_instances(&ch) : 0;
+}

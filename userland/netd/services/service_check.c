@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Checks a command against the current tables, before anything is written. */
+#include "command.h"
+#include "service_report.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/apps_rules.h"
+#include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/data/data.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/volumes/volumes.h"
+
+/* Returns NULL for a service that is being deleted. */
+static const struct kddm_object *stored_service(const struct command *c)
+{
+	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
+
+	return obj && ((const struct service_value *)obj->value)->goal != SERVICE_DELETE ? obj : NULL;
+}
+
+/* ---- the definition ---- */
+
+/* Returns what is wrong with the request itself, or NULL. */
+static const char *read_add(json_t *args, struct service_value *v)
+{
+	json_t *definition = json_object_get(args, "definition");
+	json_int_t instances = field_int(args, "instances");
+
+	v->instances = (uint16_t)instances;
+	v->flags = (field_true(args, "share") ? SERVICE_SHARED : 0) |
+		   (json_array_size(json_object_get(definition, "data")) ? SERVICE_DATA : 0) |
+		   (field_string(definition, "volume") ? SERVICE_VOLUME : 0) |
+		   (json_array_size(json_object_get(definition, "after")) ? SERVICE_AFTER : 0) |
+		   SERVICE_DEFAULT_FILES;
+	if (!app_name_usable(field_text(args, "name")))
+		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
+	if (!json_is_object(definition))
+		return "the definition is missing";
+	if (json_dumpb(definition, NULL, 0, JSON_COMPACT) > SERVICE_TEXT_MAX)
+		return "the options, command and environment exceed 7.5 KiB; keep long values in a file on "
+		       "each node";
+	if (instances < 1 || instances > SERVICE_INSTANCES_MAX)
+		return "--instances: use 1 to 1000";
+	if (instances > 1 && !(v->flags & SERVICE_SHARED))
+		return "--instances requires --share, which load-balances the instances' ports";
+	return app_rules_parse(json_object_get(args, "rules"), &v->rules);
+}
+
+/* Returns the node on which a service without directories runs or has last run, or 0. */
+static uint32_t last_node(struct netd *n, const char *name)
+{
+	const struct kddm_object *instance = instance_find(&n->sets, name, 0);
+	const struct instance_value *v = instance ? instance->value : NULL;
+	json_auto_t *kept = kept_get(&n->sets, name);
+	struct app_value app;
+
+	if (v && objects_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
+		return app.node;
+	if (v && !v->ordered && v->last.kind != END_NONE && v->last.kind != END_START)
+		return v->last.node;
+	return member_find(n->member, field_text(kept, "node"));
+}
+
+/* A directory that an existing service gets is the one on its node, unless --node is changed too. Returns 0 if unknown. */
+static uint32_t inherited_node(const struct command *c, json_t *old)
+{
+	const char *node = field_string(c->definition, "node");
+
+	if (!old || (node && !field_equals(old, "node", node)))
+		return 0;
+	return json_array_size(json_object_get(old, "data")) ? assign_data_node(c->netd, stored_service(c))
+							     : last_node(c->netd, c->name);
+}
+
+/* The first start uses the directories of `first_node`, and later ones those that the cluster has recorded. */
+static bool check_data_node(struct command *c, json_t *old)
+{
+	struct netd *n = c->netd;
+	const uint32_t recorded = assign_recorded_node(n, c->name, c->definition),
+		       inherited = inherited_node(c, old);
+	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_self(n->member);
+	const char *name = member_name(n->member, node);
+	json_t *dir;
+	size_t i;
+
+	c->wanted.first_node = (uint16_t)node;
+	if (inherited && node != inherited && !json_array_size(json_object_get(old, "data"))) {
+		ctl_fail(c->request, CTL_FAILED,
+			 "run `netctl data forget` to keep the directory in use, or name the other node with "
+			 "--node",
+			 "%s: it has run on node %s, but an earlier record has its data on %s", c->name,
+			 member_name(n->member, inherited), name);
+		return false;
+	}
+	if (member_witness(n->member, node) ||
+	    app_rules_check(&c->wanted.rules, RULES_START, name, false) != RULES_ALLOW) {
+		ctl_fail(c->request, CTL_FAILED,
+			 "change --nodes, migrate the service first, or name the node of a new directory "
+			 "with --node",
+			 "%s: its data is on node %s, where it may not run", c->name, name);
+		return false;
+	}
+	json_array_foreach(json_object_get(c->definition, "data"), i, dir)
+	{
+		const char *path = json_string_value(dir) ?: "";
+		const char *rival = data_rival_service(n, c->name, path, name);
+
+		if (rival) {
+			ctl_fail(c->request, CTL_FAILED, DATA_RIVAL_REMEDY,
+				 "%s: --data %s: the directory belongs to service %s", c->name, path, rival);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* A command file may create the volume in an earlier line, which sets "volume_follows". */
+static bool check_volume(struct command *c)
+{
+	const char *volume = field_text(c->definition, "volume");
+	const struct volume_value *v = volume_of(volume_find(&c->netd->sets, volume));
+	char rival[APP_NAME_MAX];
+
+	if (v ? v->phase == VOLUME_DELETING : !field_true(c->args, "volume_follows"))
+		ctl_fail(c->request, CTL_FAILED, "create it with `netctl volume create`",
+			 "%s: there is no volume %s", c->name, volume);
+	else if (service_of_volume(&c->netd->sets, volume, rival) && strcmp(rival, c->name) != 0)
+		ctl_fail(c->request, CTL_FAILED, "give each service its own volume",
+			 "%s: volume %s belongs to service %s", c->name, volume, rival);
+	else
+		return true;
+	return false;
+}
+
+/* `after` is NULL if the service is to be deleted. */
+static bool check_order(struct command *c, json_t *after)
+{
+	json_auto_t *refusal = order_refusal(c->netd, c->name, after, json_object_get(c->args, "earlier"));
+
+	if (refusal)
+		ctl_fail(c->request, CTL_FAILED,
+			 after ? "check the --after of each service, and add the other service first"
+			       : "delete that service first, or remove its --after",
+			 "%s: %s", c->name, json_string_value(refusal));
+	return !refusal;
+}
+
+/* A definition may still name a node that has left, so that an exported file remains valid. */
+static bool find_node(struct command *c, const char *name, uint16_t *out)
+{
+	const struct node_info *info = nodes_by_name(kddm_set_by_id(c->netd->kddm, NODES_TYPE_ID), name);
+
+	*out = (uint16_t)(info && info->state == NODE_LEFT
+				  ? info->number
+				  : constraints_find_node(c->netd, c->request, name));
+	return *out;
+}
+
+static bool check_nodes(struct command *c, bool is_new)
+{
+	const char *exported = is_new && c->wanted.flags & SERVICE_DATA
+				       ? field_string(json_object_get(c->args, "resolved"), "node")
+				       : NULL;
+	const char *first = exported ?: field_string(c->definition, "node");
+	struct app_rules copy = c->wanted.rules;
+	uint16_t unused;
+
+	for (char *list = *copy.nodes ? copy.nodes : NULL; list;)
+		if (!find_node(c, strsep(&list, ","), &unused))
+			return false;
+	return !first || find_node(c, first, &c->wanted.first_node);
+}
+
+static bool check_definition(struct command *c)
+{
+	const struct kddm_object *service = stored_service(c);
+	json_auto_t *old = service ? service_definition(service) : NULL;
+	const uint8_t flags = c->wanted.flags;
+	struct netd *n = c->netd;
+	struct app_value app;
+
+	if (json_equal(old, c->definition))
+		return true;
+	if (!service_find(&n->sets, c->name) && objects_app(&n->sets, c->name, &app, NULL)) {
+		ctl_fail(c->request, CTL_FAILED, "stop that application first, or choose another name",
+			 "%s: an application with this name is already running on %s", c->name,
+			 member_name(n->member, app.node));
+		return false;
+	}
+	if (flags & SERVICE_AFTER && !(member_require_level(n->member, c->request, LEVEL_0_4, "--after") &&
+				       check_order(c, json_object_get(c->definition, "after"))))
+		return false;
+	if (!service && field_string(json_object_get(c->args, "resolved"), "digest") &&
+	    !member_require_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))
+		return false;
+	return member_require_level(n->member, c->request, LEVEL_0_3, "services") &&
+	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
+	       (!(flags & SERVICE_DATA) || check_data_node(c, old));
+}
+
+/* ---- the commands ---- */
+
+static bool check_add(struct command *c)
+{
+	const char *wrong = read_add(c->args, &c->wanted);
+
+	if (wrong) {
+		ctl_fail(c->request, CTL_USAGE, "see netctl-service(8)", "%.80s: %s",
+			 field_text(c->args, "name"), wrong);
+		return false;
+	}
+	c->definition = json_incref(json_object_get(c->args, "definition"));
+	return check_definition(c);
+}
+
+static bool check_rollback(struct command *c)
+{
+	const struct kddm_object *previous = kept_previous(&c->netd->sets, c->name);
+
+	if (!member_require_level(c->netd->member, c->request, LEVEL_0_4, "`netctl service rollback`"))
+		return false;
+	if (!previous) {
+		ctl_fail(c->request, CTL_FAILED, "define it again with `netctl service add`",
+			 "service %s has no previous definition", c->name);
+		return false;
+	}
+	c->definition = service_definition(previous);
+	c->wanted = *(const struct service_value *)previous->value;
+	c->wanted.first_node = 0;
+	return check_definition(c);
+}
+
+static bool check_await(struct command *c, const struct kddm_object *service)
+{
+	c->definition = service_definition(service);
+	if (json_equal(c->definition, json_object_get(c->args, "definition")))
+		return true;
+	ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
+		 "service %s was changed by another command meanwhile", c->name);
+	return false;
+}
+
+/* A restart that has to wait would take the only instance down at some unexpected time. */
+static bool check_restart(struct command *c, const struct kddm_object *service)
+{
+	const struct kddm_object *obj = instance_find(&c->netd->sets, c->name, 0);
+	const struct service_value *v = service->value;
+	struct instance i = {0};
+	char why[WHY_SIZE];
+
+	if (field_true(c->args, "pull") &&
+	    !member_require_level(c->netd->member, c->request, LEVEL_0_4, "`netctl service restart --pull`"))
+		return false;
+	if (!obj || v->instances > 1 || v->goal != SERVICE_RUN)
+		return true;
+	strcpy(i.service, c->name);
+	i.value = *(const struct instance_value *)obj->value;
+	if (i.value.state != INSTANCE_RUNNING || (order_of(c->netd, c->name, why) <= ORDER_SOON &&
+						  assign_next_node(c->netd, &i, service, obj->owner, why)))
+		return true;
+	ctl_fail(c->request, CTL_FAILED, "remove the cause, and repeat the command",
+		 "service %s keeps running and was not restarted: %s", c->name, why);
+	return false;
+}
+
+bool command_check(struct command *c)
+{
+	const struct kddm_object *service = stored_service(c);
+
+	json_decref(c->definition);
+	c->definition = NULL;
+	c->wanted = (struct service_value){0};
+	if (c->verb == VERB_ADD)
+		return check_add(c);
+	/* As with `vip del`, a command file may delete a service that no longer exists. */
+	if (!(c->verb == VERB_DEL && field_true(c->args, "missing_ok")) &&
+	    !service_of_request(c->netd, c->request, c->args))
+		return false;
+	if (c->verb == VERB_DEL)
+		return check_order(c, NULL);
+	if (!service) {
+		ctl_fail(c->request, CTL_FAILED, "add it again with `netctl service add`",
+			 "service %s is being deleted", c->name);
+		return false;
+	}
+	if (c->verb == VERB_ROLLBACK)
+		return check_rollback(c);
+	return c->verb == VERB_AWAIT ? check_await(c, service)
+				     : c->verb != VERB_RESTART || check_restart(c, service);
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Watches the local tables for the result of a command. The change remains if the client disconnects. */
+#include "command.h"
+#include "service_report.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+
+static struct command *waiting;
+
+static void end_wait(struct command *c)
+{
+	struct command **p = &waiting;
+
+	while (*p && *p != c)
+		p = &(*p)->next;
+	if (*p)
+		*p = c->next;
+	command_free(c);
+}
+
+static void add_unless_empty(json_t *row, const char *key, json_t *list)
+{
+	if (json_array_size(list))
+		json_object_set(row, key, list);
+	json_decref(list);
+}
+
+static void answer(void *arg)
+{
+	struct command *c = arg;
+	const struct kddm_object *service = service_find(&c->netd->sets, c->name);
+	json_t *row = service ? service_json(c->netd, service)
+			      : json_pack("{ss ss}", "service", c->name, "state", "deleted");
+	json_auto_t *affected = c->wanted.goal == SERVICE_RUN ? json_object()
+							      : order_dependents(c->netd, c->name);
+	json_t *dependents = json_array(), *unused;
+	const char *name;
+
+	json_object_foreach(affected, name, unused)
+	{
+		if (service_has_instances(c->netd, name, 0))
+			json_array_append_new(dependents, json_string(name));
+	}
+	json_object_set(affected, c->name, json_true());
+	add_unless_empty(row, "dependents", dependents);
+	add_unless_empty(row, "killed", service_kills_since(c->kills, affected));
+	json_object_set_new(row, "changed", json_boolean(c->changed));
+	ctl_ok(c->request, row);
+	end_wait(c);
+}
+
+enum outcome { OUTCOME_OPEN, OUTCOME_DONE, OUTCOME_FAILED };
+
+/* A failure ends the wait at once. An instance that cannot start or restart ends it when no other is on its way. */
+static enum outcome start_outcome(struct command *c, const struct service_value *service,
+				  const struct instance_value **failed)
+{
+	bool open = service_has_instances(c->netd, c->name, service->instances), restarts = false,
+	     is_blocked = false;
+	const enum order order = order_of(c->netd, c->name, NULL);
+
+	for (unsigned int i = 0; i < service->instances; i++) {
+		const struct kddm_object *obj = instance_find(&c->netd->sets, c->name, i);
+		const struct instance_value *v = obj ? obj->value : NULL;
+		const bool current = v && v->serial >= c->wanted.serial;
+
+		if (v && v->state == INSTANCE_RUNNING && order != ORDER_HALT &&
+		    !(current && *v->waits && instance_outdated(service, v))) {
+			restarts |= instance_outdated(service, v);
+		} else if (current && *v->waits && (!v->ordered || order > ORDER_SOON)) {
+			*failed = v;
+			/* A node of release 0.3 waits for every instance with a lower index. */
+			is_blocked |= !instance_outdated(service, v) ||
+				      (v->state == INSTANCE_RUNNING && !kept_is_usable(c->netd));
+		} else if (current && v->failures && !*v->waits && v->state != INSTANCE_RUNNING) {
+			*failed = v;
+			return OUTCOME_FAILED;
+		} else {
+			open = true;
+		}
+	}
+	if (open || (restarts && !is_blocked))
+		return OUTCOME_OPEN;
+	return *failed ? OUTCOME_FAILED : OUTCOME_DONE;
+}
+
+static void fail_start(struct command *c, const struct instance_value *v)
+{
+	_free_ char *why = service_failure_text(c->netd, v);
+	json_auto_t *own = json_pack("{sb}", c->name, true), *kills = service_kills_since(c->kills, own);
+	const char *kill = json_string_value(json_array_get(kills, 0));
+	const bool may_return = c->verb == VERB_ADD && c->has_previous;
+	char remedy[2 * APP_NAME_MAX + 128];
+
+	snprintf(remedy, sizeof(remedy),
+		 "the cluster keeps trying until `netctl service %s %s`; see `netctl service show %s`",
+		 may_return ? "rollback" : "stop", c->name, c->name);
+	ctl_fail(c->request, CTL_FAILED, remedy, "service %s %s%s%s", *v->app ? v->app : c->name,
+		 why ?: "failed", kill ? "; before that, " : "", kill ?: "");
+	end_wait(c);
+}
+
+/* Returns what another command has done to the service that makes this one pointless, or NULL. */
+static const char *interference(struct command *c, const struct kddm_object *obj)
+{
+	const struct service_value *now = obj ? obj->value : NULL;
+	const enum service_goal goal = now ? now->goal : SERVICE_DELETE;
+	json_auto_t *definition = NULL;
+
+	if (goal != c->wanted.goal)
+		return goal == SERVICE_RUN ? "started" : goal == SERVICE_STOP ? "stopped" : "deleted";
+	if (!now || now->serial == c->wanted.serial)
+		return NULL;
+	if (!c->definition)
+		return c->verb == VERB_RESTART && now->generation < c->wanted.generation ? "rolled back"
+											 : NULL;
+	definition = service_definition(obj);
+	return json_equal(definition, c->definition) && now->instances == c->wanted.instances ? NULL
+											      : "changed";
+}
+
+/* With "patience_ms", which may be 0 for no limit, the caller evaluates the state of the service itself. */
+static void settle(struct command *c)
+{
+	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
+	json_t *patience = json_object_get(c->args, "patience_ms");
+	const uint64_t limit_ms = (uint64_t)json_integer_value(patience);
+	const struct instance_value *failed = NULL;
+	const char *other = interference(c, obj);
+	enum outcome outcome;
+
+	if (other) {
+		ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
+			 "service %s was %s by another command meanwhile", c->name, other);
+		end_wait(c);
+		return;
+	}
+	if (c->wanted.goal == SERVICE_RUN)
+		outcome = start_outcome(c, obj->value, &failed);
+	else if (c->wanted.goal == SERVICE_DELETE ? obj != NULL
+						  : service_has_instances(c->netd, c->name, 0) ||
+							    order_dependents_run(c->netd, c->name))
+		outcome = OUTCOME_OPEN;
+	else
+		outcome = OUTCOME_DONE;
+	if (outcome == OUTCOME_FAILED && !patience)
+		fail_start(c, failed);
+	else if (outcome != OUTCOME_OPEN || (limit_ms && uv_now(c->netd->loop) - c->begun_ms >= limit_ms))
+		answer(c);
+}
+
+void service_wait_settle(struct netd *n)
+{
+	for (struct command *c = waiting, *next; c; c = next) {
+		next = c->next;
+		services_wake(NO_QUORUM_MS / 10);
+		if (member_status(n->member) == MEMBER_LIVE) {
+			c->live_ms = uv_now(n->loop);
+			settle(c);
+		} else if (uv_now(n->loop) - c->live_ms >= NO_QUORUM_MS) {
+			ctl_fail(c->request, CTL_NO_QUORUM, "see `netctl status`",
+				 "service %s: the change is stored, but this node has lost its quorum",
+				 c->name);
+			end_wait(c);
+		}
+	}
+}
+
+void command_wait(struct command *c)
+{
+	if (field_true(c->args, "no_wait")) {
+		answer(c);
+		return;
+	}
+	c->live_ms = uv_now(c->netd->loop);
+	c->next = waiting;
+	waiting = c;
+	services_wake(0);
+	ctl_on_close(c->request, answer, c);
+}
+
+void service_wait_stop(void)
+{
+	while (waiting) {
+		ctl_fail(waiting->request, CTL_NO_NETD, "see `netctl services`",
+			 "service %s: the change is stored, but netd is shutting down", waiting->name);
+		end_wait(waiting);
+	}
+}

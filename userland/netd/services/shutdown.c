@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * `netctl shutdown` sets the mark of member/member_shutdown.h, upon which each node stops its applications. The command
+ * waits for that and for the volumes, and then powers the nodes off. It continues if its client disconnects.
+ */
+#include <systemd/sd-daemon.h>
+
+#include "service_report.h"
+#include "services_int.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/host/later.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/volumes/volumes.h"
+
+#define POLL_MS	     100
+#define ASK_MS	     5000
+#define RELEASE_MS   120000 /* for the last unmount */
+#define POWER_OFF_MS 1000   /* lets the requests reach all nodes first */
+
+struct shutdown {
+	struct netd *netd;
+	struct ctl_request *request;
+	bool powers_off;
+	uint64_t live_ms,
+		idle_ms; /* uv_now() when this node last had a lease, and when an application last ran */
+	size_t kills;	 /* see service_kills_mark() */
+	json_t *running; /* {APP: true} */
+	json_t *result;
+};
+
+static void shutdown_free(struct shutdown *s)
+{
+	json_decref(s->running);
+	json_decref(s->result);
+	free(s);
+}
+
+static void shutdown_fail(struct shutdown *s, int code, const char *remedy, const char *text)
+{
+	ctl_fail(s->request, code, remedy, "the shutdown is incomplete: %s", text);
+	shutdown_free(s);
+}
+
+/* ---- on each node ---- */
+
+static void peer_released(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+
+	peer_call_answer(call, json_pack("{sb}", "released",
+					 member_is_shut_down(n->member) && !volumes_any_mounted(n)));
+}
+
+static void on_powered_off(void *arg, const struct spawn_result *result)
+{
+	if (result->failure)
+		log_err("cannot power this node off: the command %s", result->failure);
+}
+
+static void power_off(void *arg)
+{
+	char **argv = sd_booted() > 0 ? (char *[]){"systemctl", "poweroff", NULL}
+				      : (char *[]){"poweroff", NULL};
+
+	log_notice("powering this node off, as requested by `netctl shutdown`");
+	if (spawn(((struct netd *)arg)->loop, &(struct spawn){.argv = argv, .done = on_powered_off}, NULL) <
+	    0)
+		log_err("cannot run %s", argv[0]);
+}
+
+static void peer_power_off(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const bool obeys = member_is_shut_down(n->member);
+
+	if (obeys)
+		later_call(n->loop, POWER_OFF_MS, power_off, n);
+	peer_call_answer(call, json_pack("{sb}", "off", obeys));
+}
+
+/* ---- on the node of the command ---- */
+
+static void poll_applications(void *arg);
+
+/* Returns the first node whose answer lacks `field`, or NULL. */
+static const char *first_without(json_t *answers, const char *field)
+{
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		if (!field_true(answer, field))
+			return node;
+	}
+	return NULL;
+}
+
+static void finish(void *arg, json_t *powered_off)
+{
+	struct shutdown *s = arg;
+	json_t *nodes = json_array(), *failed = json_array(), *answer;
+	const char *node;
+
+	json_object_foreach(powered_off, node, answer)
+		json_array_append_new(field_true(answer, "off") ? nodes : failed, json_string(node));
+	json_object_update_new(s->result,
+			       json_pack("{so so so}", "killed", service_kills_since(s->kills, NULL),
+					 "powered_off", nodes, "unreached", failed));
+	ctl_ok(s->request, json_incref(s->result));
+	shutdown_free(s);
+}
+
+static void on_released(void *arg, json_t *answers)
+{
+	const char *node = first_without(answers, "released");
+	json_auto_t *request = json_object();
+	struct shutdown *s = arg;
+	char text[160];
+
+	if (!s->netd->datapath || (node && uv_now(s->netd->loop) - s->idle_ms < RELEASE_MS)) {
+		later_call(s->netd->loop, POLL_MS, poll_applications, s);
+	} else if (node) {
+		snprintf(text, sizeof(text), "node %s does not respond, or still has a volume mounted", node);
+		shutdown_fail(s, CTL_FAILED, "see `netctl volumes`, and repeat the command", text);
+	} else if (s->powers_off) {
+		datapath_ask(s->netd->datapath, 0, "power-off", request, ASK_MS, finish, s);
+	} else {
+		finish(s, NULL);
+	}
+}
+
+/* Of the services that have stopped since the last poll, one with fewer dependents has stopped earlier. */
+static void report_stops(struct shutdown *s, json_t *stopped)
+{
+	while (json_object_size(stopped)) {
+		const char *app, *first = NULL;
+		json_t *dependents;
+
+		json_object_foreach(stopped, app, dependents)
+		{
+			if (!first || json_integer_value(dependents) < field_int(stopped, first))
+				first = app;
+		}
+		json_array_append_new(json_object_get(s->result, "stopped"), json_string(first));
+		ctl_event(s->request, json_pack("{ss sI}", "app", first, "left",
+						(json_int_t)(json_object_size(s->running) +
+							     json_object_size(stopped) - 1)));
+		json_object_del(stopped, first);
+	}
+}
+
+/* Reports the applications that have stopped since the last call. Returns true while any is left. */
+static bool follow_applications(struct shutdown *s)
+{
+	json_auto_t *before = s->running, *stopped = json_object();
+	const struct kddm_object *obj;
+	bool has_instances = false;
+	const char *app;
+	json_t *unused;
+
+	s->running = json_object();
+	kddm_for_each(s->netd->sets.apps, obj)
+		json_object_setn(s->running, obj->key, obj->key_len, json_true());
+	kddm_for_each(s->netd->sets.services, obj) has_instances |= obj->owner != 0;
+	json_object_foreach(before, app, unused)
+	{
+		_free_ char *service = must(strndup(app, strcspn(app, "@")));
+		json_auto_t *dependents =
+			json_object_get(s->running, app) ? NULL : order_dependents(s->netd, service);
+
+		if (dependents)
+			json_object_set_new(stopped, app,
+					    json_integer((json_int_t)json_object_size(dependents)));
+	}
+	report_stops(s, stopped);
+	return has_instances || json_object_size(s->running);
+}
+
+static void poll_applications(void *arg)
+{
+	json_auto_t *request = json_object();
+	struct shutdown *s = arg;
+	struct netd *n = s->netd;
+
+	if (n->datapath && member_status(n->member) == MEMBER_LIVE)
+		s->live_ms = uv_now(n->loop);
+	if (!n->datapath || uv_now(n->loop) - s->live_ms >= NO_QUORUM_MS) {
+		shutdown_fail(s, CTL_NO_QUORUM, "see `netctl status`, and repeat the command",
+			      "this node has lost its quorum");
+	} else if (!member_is_shut_down(n->member)) {
+		shutdown_fail(s, CTL_FAILED, "see `netctl services`", "it was cancelled");
+	} else if (follow_applications(s)) {
+		s->idle_ms = uv_now(n->loop);
+		later_call(n->loop, POLL_MS, poll_applications, s);
+	} else {
+		datapath_ask(n->datapath, 0, "shutdown-released", request, ASK_MS, on_released, s);
+	}
+}
+
+static void on_marked(void *arg, const struct member_error *error)
+{
+	struct shutdown *s = arg;
+
+	if (error)
+		shutdown_fail(s, error->code, error->remedy, error->text);
+	else if (field_true(s->result, "cancelled"))
+		finish(s, NULL);
+	else
+		poll_applications(s);
+}
+
+static void begin(void *arg, int status)
+{
+	struct shutdown *s = arg;
+	const bool on = !field_true(s->result, "cancelled");
+
+	if (status) {
+		ctl_fail_status(s->request, status, "shutdown");
+		shutdown_free(s);
+		return;
+	}
+	s->live_ms = s->idle_ms = uv_now(s->netd->loop);
+	follow_applications(s);
+	json_object_set_new(s->result, "changed", json_boolean(on != member_is_shut_down(s->netd->member)));
+	member_set_shutdown(s->netd->member, on, on_marked, s);
+}
+
+static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	struct shutdown *s;
+
+	if (!member_require_level(n->member, r, LEVEL_0_4, "`netctl shutdown`"))
+		return;
+	s = must(malloc(sizeof(*s)));
+	*s = (struct shutdown){.netd = n,
+			       .request = r,
+			       .powers_off = field_true(args, "poweroff"),
+			       .kills = service_kills_mark(),
+			       .result = json_pack("{sb s[]}", "cancelled", field_true(args, "cancel"),
+						   "stopped")};
+	kddm_catch_up(n->kddm, begin, s);
+}
+
+/* ---- after the next boot ---- */
+
+static void on_ended(void *is_writing, const struct member_error *error)
+{
+	*(bool *)is_writing = false;
+	services_wake(error ? POLL_MS : 0);
+}
+
+void shutdown_examine(struct netd *n)
+{
+	static bool is_writing;
+
+	if (is_writing || !member_shutdown_is_over(n->member))
+		return;
+	log_notice("the nodes have booted after a shutdown; starting the services");
+	is_writing = true;
+	member_set_shutdown(n->member, false, on_ended, &is_writing);
+}
+
+int shutdown_start(struct netd *n)
+{
+	ctl_register(n->ctl, "shutdown", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_shutdown, n);
+	return peer_handle(n->peers, "shutdown-released", peer_released, n)
+		       ?: peer_handle(n->peers, "power-off", peer_power_off, n);
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "kept_table.h"
+
+#include <errno.h>
+
+#include "service_table.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+
+#define PREVIOUS "/previous"
+
+static bool object_valid(const void *key, size_t key_len, const void *value, size_t value_len)
+{
+	if (key_len > strlen(PREVIOUS) &&
+	    !memcmp((const char *)key + key_len - strlen(PREVIOUS), PREVIOUS, strlen(PREVIOUS)))
+		return service_definition_valid(value, value_len);
+	return key_len && key_len < APP_NAME_MAX && value_len && !((const char *)value)[value_len - 1];
+}
+
+const struct kddm_type kept_type = {
+	.id = OBJECT_KEPT,
+	.name = "kept",
+	.level = LEVEL_0_4,
+	.valid = object_valid,
+};
+
+json_t *kept_get(const struct objects *sets, const char *key)
+{
+	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
+
+	return (obj ? json_loads(obj->value, 0, NULL) : NULL) ?: json_object();
+}
+
+static int put(struct kddm_batch *b, const struct objects *sets, const char *key, const void *value,
+	       size_t len)
+{
+	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
+
+	return kddm_put(b, sets->kept, key, strlen(key), value, len, obj ? obj->version : KDDM_ABSENT);
+}
+
+int kept_put(struct kddm_batch *b, const struct objects *sets, const char *key, json_t *value)
+{
+	_free_ char *text = json_dumps(value, JSON_COMPACT);
+
+	return text ? put(b, sets, key, text, strlen(text) + 1) : -ENOMEM;
+}
+
+int kept_set(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
+	     json_t *value)
+{
+	json_auto_t *all = kept_get(sets, key);
+
+	json_object_set_new(all, field, value);
+	return kept_put(b, sets, key, all);
+}
+
+int kept_put_previous(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *service)
+{
+	char key[KDDM_KEY_MAX];
+
+	snprintf(key, sizeof(key), "%.*s" PREVIOUS, (int)service->key_len, (const char *)service->key);
+	return put(b, sets, key, service->value, service->value_len);
+}
+
+const struct kddm_object *kept_previous(const struct objects *sets, const char *service)
+{
+	char key[KDDM_KEY_MAX];
+
+	snprintf(key, sizeof(key), "%s" PREVIOUS, service);
+	return kddm_find(sets->kept, key, strlen(key));
+}
+
+void kept_service(const struct kddm_object *obj, char name[APP_NAME_MAX])
+{
+	service_name(obj, name);
+	name[strcspn(name, "@")] = '\0';
+}

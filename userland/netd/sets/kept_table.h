@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The replicated table `kept`: what a service keeps from one start to the next, besides its definition. No object has an
+ * owner. The table is written only if all nodes have LEVEL_0_4.
+ *
+ *   NAME           a JSON object with a NUL. Its fields are optional:
+ *                    image           {"reference","digest","file"}, which the first start has resolved
+ *                    pull            true if the next start must compare the image with its source
+ *                    previous_image  the image of the previous definition
+ *                    node            the node on which the service was last stopped
+ *                    home            the home node
+ *                    weight, rules   the values of `netctl weight` and `netctl rules`
+ *   NAME@NODE      the last three fields, for one instance of a shared service
+ *   NAME/previous  the service's object (service_table.h) before the last change of its definition. It contains secrets.
+ *   /order         is rewritten with each change of --after, so that two concurrent changes cannot form a cycle
+ */
+#ifndef SSI_KEPT_TABLE_H
+#define SSI_KEPT_TABLE_H
+
+#include "objects.h"
+
+#define KEPT_ORDER "/order"
+
+extern const struct kddm_type kept_type;
+
+/* Returns a new object, which is empty if nothing is stored. */
+struct json_t *kept_get(const struct objects *sets, const char *key);
+/* These add a write that is conditional on this node's version of the object. They return 0 or -errno. */
+int kept_put(struct kddm_batch *b, const struct objects *sets, const char *key, struct json_t *value);
+/* Steals `value`. */
+int kept_set(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
+	     struct json_t *value);
+int kept_put_previous(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *service);
+
+/* Returns NULL if the definition has never changed. */
+const struct kddm_object *kept_previous(const struct objects *sets, const char *service);
+/* Copies the name of the object's service, which is "" for KEPT_ORDER. */
+void kept_service(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+
+#endif

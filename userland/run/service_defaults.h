@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Gives the start of a service the conditions that systemd would give it. */
+#ifndef SSI_RUN_SERVICE_DEFAULTS_H
+#define SSI_RUN_SERVICE_DEFAULTS_H
+
+#include <stdbool.h>
+
+/* Replaces what this process has inherited from netd. `many_files` keeps the limit for open files of release 0.3. */
+void service_reset_process(bool many_files);
+/* While the machine boots, waits for its mounts and for what `unit`, which may be NULL, is ordered after. */
+void service_await_boot(const char *unit);
+
+#endif

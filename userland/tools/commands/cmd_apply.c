@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: GPL-2.0
+/* netctl apply (-f): run the commands of a file, such as one from netctl export. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/print.h"
+#include "userland/lib/util/trim.h"
+#include "userland/tools/apply_check.h"
+#include "userland/tools/netctl.h"
+#include "userland/tools/service_file.h"
+#include "userland/tools/service_text.h"
+#include "userland/tools/words.h"
+
+struct step {
+	struct netctl c;
+	int line;
+	char *text; /* the original text of the line */
+	struct step *next;
+};
+
+static char *read_all(const char *path, const char **why)
+{
+	bool is_stdin = !strcmp(path, "-");
+	FILE *f = is_stdin ? stdin : fopen(path, "re");
+	char *text = NULL, part[4096];
+	size_t size, n;
+	FILE *all = f ? open_memstream(&text, &size) : NULL;
+
+	*why = strerror(errno);
+	if (!all)
+		return NULL;
+	while ((n = fread(part, 1, sizeof(part), f)) > 0)
+		fwrite(part, 1, n, all);
+	*why = ferror(f) ? strerror(errno) : NULL;
+	fclose(all);
+	if (!is_stdin)
+		fclose(f);
+	if (!*why)
+		*why = typed_foreign(text, size);
+	return text;
+}
+
+/* Only idempotent commands are allowed in a file. */
+static bool is_idempotent(const struct netctl_command *cmd)
+{
+	return cmd == &cmd_set || cmd == &cmd_vip_add || cmd == &cmd_vip_del || cmd == &cmd_port_add ||
+	       cmd == &cmd_port_del || cmd == &cmd_service_add || cmd == &cmd_service_del ||
+	       cmd == &cmd_volume_create;
+}
+
+/* For an empty line, returns 0 and sets *out to NULL. */
+static int parse_line(struct netctl *c, char *line, struct step **out)
+{
+	const char *words[WORDS_MAX], *why;
+	char *text = strdup(typed_trim(line));
+	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
+	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
+
+	*out = s;
+	if (!s) {
+		free(text);
+		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
+	}
+	s->text = text;
+	r = netctl_parse(&s->c, n - skip, words + skip);
+	if (r != EXIT_OK)
+		return r;
+	s->c.json = c->json;
+	if (s->c.command == &cmd_service_add && !s->c.help) { /* the rest of the line may contain secrets */
+		free(text);
+		s->text = text = must(asprintf(&text, "service add %s", s->c.arg[0]) < 0 ? NULL : text);
+	}
+	if (s->c.help || !is_idempotent(s->c.command))
+		return print_error(EXIT_USAGE,
+				   "use set, volume create, or add or del of vip, port or service",
+				   "'%s' is not allowed in a command file", text);
+	return s->c.command == &cmd_set && !s->c.arg[1]
+		       ? print_error(EXIT_USAGE, "use set KEY VALUE", "set: the value is missing")
+		       : EXIT_OK;
+}
+
+static void free_steps(struct step *s)
+{
+	while (s) {
+		struct step *next = s->next;
+
+		free(s->text);
+		free(s);
+		s = next;
+	}
+}
+
+/* Parse the whole file before anything is changed. The parsed words point into `text`. */
+static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
+{
+	struct step **end = first;
+	char *line, *rest = typed_start(text);
+	int n = 0, r = EXIT_OK;
+
+	words_unify_endings(rest);
+	while (r == EXIT_OK && (line = words_next_line(&rest))) {
+		int first_line = ++n;
+
+		for (const char *at = line; *at; at++)
+			n += *at == '\n';
+		print_where(path, first_line);
+		r = parse_line(c, line, end);
+		if (*end) {
+			(*end)->line = first_line;
+			end = &(*end)->next;
+		}
+	}
+	print_where(NULL, 0);
+	return r;
+}
+
+/* `difference` may be NULL. */
+static void add_row(json_t *rows, const struct step *s, bool changed, json_t *difference)
+{
+	json_array_append_new(rows,
+			      json_pack("{so sb sO*}", "command",
+					json_string(s->text) ?: jsonline_string(s->text, strlen(s->text)),
+					"changed", changed, "difference", difference));
+}
+
+/* Adds what each command would change to `plan`. */
+static int check_steps(struct netctl *c, const char *path, struct step *s, json_t *plan)
+{
+	struct apply_model model;
+	int r = apply_model_load(c, &model);
+
+	for (; s && r == EXIT_OK; s = s->next) {
+		print_where(path, s->line);
+		r = apply_check(&s->c, &model);
+		add_row(plan, s, model.changes, model.difference);
+	}
+	print_where(NULL, 0);
+	apply_model_free(&model);
+	return r;
+}
+
+/* Adds the results of the services that have yet to start to `pending`. */
+static int run_steps(const char *path, struct step *s, json_t *done, json_t *pending)
+{
+	int r = EXIT_OK;
+
+	for (; s && r == EXIT_OK; s = s->next) {
+		json_auto_t *result = NULL;
+		json_t *row;
+
+		print_where(path, s->line);
+		s->c.take = &result;
+		r = s->c.command->run(&s->c);
+		row = json_array_get(result, 0);
+		if (r == EXIT_OK)
+			add_row(done, s, !json_is_false(json_object_get(row, "changed")), NULL);
+		if (service_file_is_pending(row))
+			json_array_append(pending, row);
+	}
+	print_where(NULL, 0);
+	return r;
+}
+
+/* The command that failed may have changed something too. */
+static void show_done(struct netctl *c, json_t *done, const char *verb, bool failed)
+{
+	bool changed = false;
+	json_t *o;
+	size_t i;
+
+	if (netctl_json(c, done))
+		return;
+	json_array_foreach(done, i, o)
+	{
+		if (!field_true(o, "changed"))
+			continue;
+		changed = true;
+		printf("%s: %s\n", verb, field_text(o, "command"));
+		service_print_lines(json_object_get(o, "difference"));
+	}
+	if (failed)
+		fputs("netctl: the commands after that line were not run\n", stderr);
+	else if (!changed)
+		printf("unchanged\n");
+}
+
+static int run_apply(struct netctl *c)
+{
+	struct step *steps = NULL;
+	const char *path = c->arg[0], *why;
+	_free_ char *text = read_all(path, &why);
+	json_auto_t *plan = json_array(), *done = json_array(), *pending = json_array();
+	int r;
+
+	if (why)
+		return print_error(EXIT_FAILED, "specify a file of netctl commands, or - for standard input",
+				   "%s: %s", path, why);
+	r = parse_all(c, path, text, &steps);
+	if (r == EXIT_OK && steps)
+		r = check_steps(c, path, steps, plan);
+	if (r == EXIT_OK && netctl_option(c, "dry-run")) {
+		show_done(c, plan, "would change", false);
+	} else if (r == EXIT_OK) {
+		r = run_steps(path, steps, done, pending);
+		show_done(c, done, "changed", r != EXIT_OK);
+		fflush(stdout);
+		r = r ?: service_file_await(c, pending);
+	}
+	free_steps(steps);
+	return r;
+}
+
+const struct netctl_command cmd_apply = {
+	.name = "apply",
+	.summary = "run the commands in a file and report the changes (also: -f FILE)",
+	.args = {{.value = "FILE", .kind = VALUE_FILE}},
+	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
+		     "only check the file, and print what it would change"}},
+	.run = run_apply,
+};

@@ -83,10 +83,14 @@ assert_match "$(show brief reason)" 'another application with its name is runnin
 on n1 netctl signal brief TERM
 wait_show brief .state running
 
-step "a service waits while its only node is drained"
+step "a restart stops nothing while the only node is drained, and a start waits"
 on n1 netctl service add bound --nodes n2 --move never -- sleep 1d
 on n1 netctl drain n2 || :
-assert_fails 1 on n1 netctl service restart bound
+assert_fails 1 on n1 netctl service restart bound 2>"$TMP/err"
+has 'keeps running and was not restarted: node n2 is drained' "$TMP/err"
+assert_eq "$(show bound state)" running
+on n1 netctl service stop bound
+assert_fails 1 on n1 netctl service start bound
 assert_eq "$(show bound state)" waiting
 on n1 netctl resume n2
 wait_show bound .state running

@@ -11,7 +11,7 @@ long_lease
 add()
 {
 	# shellcheck disable=SC2016
-	on n2 netctl service add web --share --instances "$1" --health tcp:6379 "${@:3}" -- sh -c '
+	on n2 netctl service add web --share --instances "$1" --health tcp:6379 --min-healthy 0 "${@:3}" -- sh -c '
 		[ $0 != broken ] || exit 7
 		echo start >>/share/events
 		trap "echo stop >>/share/events; exit" TERM

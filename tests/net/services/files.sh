@@ -1,0 +1,52 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# A command file restores all services, leaves unchanged ones alone, and shows its effect beforehand.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+tmpdir
+cluster_up 1
+cluster_vip 1
+
+apply() { on n1 netctl -f - "$@"; }
+cat >"$TMP/file" <<'END'
+# The first service fails until the second runs.
+netctl service add api --health true -- sh -ec 'test -e /run/db; exec sleep 1d'
+netctl service add db --stop-timeout 1m --health 'test -e /run/db' \
+	--env "PATTERN=^\d+\.log$" --env 'TEXT=one
+two' -- sh -c 'touch /run/db; exec sleep 1d'
+netctl set lease_ms 4s
+netctl port add :80 node n1 --share --weight 50
+END
+
+step "--dry-run prints the difference and changes nothing"
+apply --dry-run <"$TMP/file" >"$TMP/out"
+assert_eq "$(grep -c '^would change: ' "$TMP/out")" 4
+has -x '  + --stop-timeout 1m' "$TMP/out"
+assert_fails 1 grep log "$TMP/out"
+assert_eq "$(get n1 services length)" 0
+
+step "the file starts all services, whatever their order"
+apply <"$TMP/file"
+assert_eq "$(get n1 services 'map(.state) | join(" ")')" 'running running'
+assert_eq "$(on n1 netctl enter db -- printenv PATTERN TEXT </dev/null)" $'^\\d+\\.log$\none\ntwo'
+
+step "line endings, and the order and spelling of options, make no difference"
+for edit in 's/$/\r/' 's/--stop-timeout 1m \(.*\) \\/\1 --stop-timeout=60s \\/'; do
+	assert_eq "$(sed "$edit" "$TMP/file" | apply --dry-run) $(sed "$edit" "$TMP/file" | apply)" 'unchanged unchanged'
+done
+assert_eq "$(tr '\n' '\r' <"$TMP/file" | apply)" unchanged
+assert_eq "$(on n1 netctl export | apply --dry-run)" unchanged
+apply --dry-run <<<'port add :80 node n1 --share' | has '^would change'
+
+step "an unchanged service that fails does not block the file"
+assert_fails 1 apply <<<'service add bad -- false' 2>"$TMP/err"
+has 'service bad exited with status 1' "$TMP/err"
+assert_eq "$(apply <<<$'service add bad -- false\nset lease_ms 5000')" 'changed: set lease_ms 5000'
+
+step "a wrong line is refused before any line runs"
+# shellcheck disable=SC2016
+for line in 'service add x --env "A=$HOME" -- true' 'service add x --after none -- true' 'service del db'; do
+	! apply <<<$'service add api --after db -- sleep 2d\n'"$line" 2>"$TMP/err" || fail "accepted: $line"
+	has ':2: ' "$TMP/err"
+done
+assert_eq "$(get n1 'service show api' '.[0].definition.after')" null

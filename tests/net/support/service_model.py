@@ -1,0 +1,348 @@
+# SPDX-License-Identifier: GPL-2.0
+"""service_model.py SEED COUNT: sends random commands for three services, and compares the processes with a model.
+
+web is shared, db has a data directory, and api has an image and starts after db. The processes of all nodes are visible
+here, so the checks do not rely on what netctl reports.
+"""
+import collections
+import concurrent.futures
+import dataclasses
+import itertools
+import json
+import os
+import random
+import subprocess
+import sys
+import threading
+import time
+
+NODES = ["n1", "n2", "n3"]
+SHARE = os.environ["SHARE"]
+AUDIT_EVERY = 25
+OPTIONS = {
+    "web": ["--share", "--health", "tcp:7431", "--min-healthy", "1s"],
+    "db": ["--data", "/srv/db"],
+    "api": ["--image", "oci:/share/layout:busybox", "--init", "--after", "db"],
+}
+PROGRAMS = {
+    "web": ["count-server", "7431"],
+    "db": ["sh", "-c", "test -e /srv/db/marker || touch /share/empty; exec sleep 7432"],
+    "api": ["sleep", "7433"],
+}
+COMMAND_LINES = {b"count-server\x007431\0": "web", b"sleep\x007432\0": "db", b"sleep\x007433\0": "api"}
+BAD_PROGRAMS = [["sh", "-c", "exit 7"], ["/no/such/program"], ["timeout", "0.5", "count-server", "7431", "late"]]
+Process = collections.namedtuple("Process", "service version build")
+
+
+def cluster(*words):
+    return subprocess.run([os.environ["CLUSTER"], *words], capture_output=True, text=True, timeout=180, stdin=subprocess.DEVNULL)
+
+
+def netctl(node, *words):
+    done = cluster("exec", node, "--", "netctl", *words)
+    print(f"{time.strftime('%T')} {node}: {' '.join(words)} = {done.returncode} {done.stderr.strip().rpartition(chr(10))[2]}")
+    return done
+
+
+def get(node, *words):
+    return json.loads(cluster("exec", node, "--", "netctl", *words, "-j").stdout)
+
+
+def until(what, condition):
+    deadline = time.monotonic() + 90
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out waiting for {what}: {get('n1', 'services')}"
+        time.sleep(0.05)
+
+
+def processes():
+    found = {}
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open(f"/proc/{pid}/cmdline", "rb") as file:
+                service = COMMAND_LINES.get(file.read())
+            if service:
+                with open(f"/proc/{pid}/environ") as file:
+                    env = dict(entry.partition("=")[::2] for entry in file.read().split("\0"))
+                found[pid] = Process(service, env["VERSION"], env.get("BUILD"))
+        except (OSError, KeyError):
+            pass  # the process has exited
+    return found
+
+
+class Watcher(threading.Thread):
+    """Records every process that has run, and whether web has been without any."""
+
+    def __init__(self):
+        super().__init__(daemon=True)
+        self.seen, self.web_was_down = set(), False
+
+    def run(self):
+        while True:
+            now = set(processes().values())
+            self.seen = self.seen | now
+            # A scan can miss both copies of a migrating process.
+            self.web_was_down |= all(p.service != "web" for p in now) and all(p.service != "web" for p in processes().values())
+            time.sleep(0.03)
+
+
+@dataclasses.dataclass(frozen=True)
+class Definition:
+    version: str
+    bad: list = None
+    build: str = None
+
+
+@dataclasses.dataclass
+class Service:
+    name: str
+    now: Definition
+    earlier: list = dataclasses.field(default_factory=list)  # (definition, instances) to which a rollback may return
+    instances: int = 1
+    runs: bool = True
+
+    def words(self, definition):
+        return ["service", "add", self.name, *OPTIONS[self.name], "--instances", str(self.instances),
+                "--env", f"VERSION={definition.version}", "--", *(definition.bad or PROGRAMS[self.name])]
+
+    def change(self, definition, instances=None):
+        """A rollback skips the definitions that have not replaced all processes of an earlier one."""
+        running = {p.version for p in self.processes().values()}
+        self.earlier = [(self.now, self.instances)] + [state for state in self.earlier if state[0].version in running]
+        self.now, self.instances = definition, instances or self.instances
+
+    def processes(self):
+        return {pid: p for pid, p in processes().items() if p.service == self.name}
+
+
+class Run:
+    def __init__(self, seed):
+        self.rng, self.numbers = random.Random(seed), map(str, itertools.count(1))
+        self.pool, self.watcher = concurrent.futures.ThreadPoolExecutor(), Watcher()
+        self.counts, self.tag = collections.Counter(), self.retag()
+        self.builds = {self.tag}
+        self.lagging = None  # a node that is cut off until its next command
+        self.protected = True  # web has had an instance since the last audit, and no fault or stop may have taken it
+        self.services = {name: Service(name, Definition("0", build=self.tag if name == "api" else None)) for name in OPTIONS}
+        self.services["web"].instances = 2
+        for node in NODES:
+            cluster("exec", node, "--", "mkdir", "/srv/db")
+        cluster("exec", "n1", "--", "touch", "/srv/db/marker")
+        for service in self.services.values():
+            assert netctl("n1", *service.words(service.now)).returncode == 0
+        self.homes = self.current_homes()
+        self.spread_image()
+        self.watcher.start()
+
+    def retag(self):
+        self.tag = next(self.numbers)
+        subprocess.run(["umoci", "config", "--image", f"{SHARE}/layout:busybox", "--config.env", f"BUILD={self.tag}"], check=True)
+        return self.tag
+
+    def spread_image(self):
+        """The source will soon have another image, so each node gets this one by a migration."""
+        for node in NODES:
+            until("a migration of api", lambda: netctl(node, "migrate", "api", node).returncode == 0)
+
+    def current_homes(self):
+        return {app["app"]: app["home"] for app in get("n1", "apps") if app["app"] in ("db", "api")}
+
+    # ---- commands ----
+
+    def send(self, *words):
+        """Sends a command from a random node, which sometimes has missed the previous command."""
+        node = self.lagging or self.rng.choice(NODES)
+        result = self.pool.submit(netctl, node, *words)
+        if self.lagging:
+            time.sleep(0.2)
+            self.heal()
+        self.counts[words[1]] += 1
+        self.counts["failed"] += result.result().returncode != 0
+        return node, result.result()
+
+    def heal(self):
+        cluster("heal", self.lagging)
+        self.lagging = None
+
+    def new_definition(self, service):
+        bad = self.rng.choice(BAD_PROGRAMS[:3 if service.name == "web" else 2]) if self.rng.random() < 0.25 else None
+        return Definition(next(self.numbers), bad, service.now.build)
+
+    def check_stored(self, node, service):
+        stored = get(node, "service", "show", service.name, "--secrets")[0]
+        assert stored["definition"]["env"]["VERSION"] == service.now.version, (service, stored)
+        assert stored["wanted"] == service.runs * service.instances, (service, stored)
+
+    def check_result(self, node, service, done):
+        self.check_stored(node, service)
+        if done.returncode == 0 and not service.now.bad:
+            versions = [p.version for p in service.processes().values()]
+            assert set(versions) == ({service.now.version} if service.runs else set()), (service, versions)
+
+    def add(self, service):
+        service.change(self.new_definition(service))
+        node, done = self.send(*service.words(service.now))
+        self.check_result(node, service, done)
+
+    def repeat(self, service):
+        node, done = self.send(*service.words(service.now))
+        assert done.returncode or done.stdout.startswith("unchanged"), done.stdout
+        self.check_result(node, service, done)
+
+    def scale(self, _):
+        service = self.services["web"]
+        service.change(service.now, 5 - service.instances)
+        node, done = self.send(*service.words(service.now))
+        self.check_result(node, service, done)
+
+    def race(self, service):
+        """Each of two concurrent definitions is reported as running only if it has run."""
+        both = [Definition(next(self.numbers), build=service.now.build) for _ in range(2)]
+        nodes = self.rng.sample(NODES, 2)
+        service.change(both[0])
+        results = list(self.pool.map(lambda node, d: netctl(node, *service.words(d)), nodes, both))
+        netctl("n1", "service", "del", "none")  # this makes n1 catch up
+        stored = get("n1", "service", "show", service.name, "--secrets")[0]["definition"]["env"]["VERSION"]
+        first, service.now = both if stored == both[1].version else reversed(both)
+        service.earlier.append((first, service.instances))
+        assert stored == service.now.version
+        self.counts["add"] += 2
+        for definition, done in zip(both, results):
+            seen = self.watcher.seen | set(processes().values())
+            assert done.returncode or not service.runs or any(p.version == definition.version for p in seen), definition
+
+    def rollback(self, service):
+        node, done = self.send("service", "rollback", service.name)
+        if service.earlier:
+            stored = get(node, "service", "show", service.name, "--secrets")[0]["definition"]
+            found = [s for s in service.earlier if (s[0].version, s[1]) == (stored["env"]["VERSION"], stored["instances"])]
+            assert found, (service, stored)
+            service.earlier = [(service.now, service.instances)]
+            service.now, service.instances = found[0]
+        assert service.earlier or done.returncode
+        self.check_result(node, service, done)
+
+    def restart(self, service):
+        before = service.processes()
+        node, done = self.send("service", "restart", service.name)
+        service.runs = True
+        self.check_result(node, service, done)
+        assert done.returncode or not before.keys() & service.processes().keys(), "a process has survived the restart"
+
+    def toggle(self, service):
+        service.runs = not service.runs
+        node, done = self.send("service", "start" if service.runs else "stop", service.name)
+        assert service.runs or done.returncode == 0
+        self.check_result(node, service, done)
+
+    def command(self):
+        service = self.services[self.rng.choice(["web", "web", "db", "api"])]
+        weights = {self.add: 6, self.repeat: 2, self.scale: 2, self.rollback: 3, self.restart: 3, self.toggle: 1 if service.runs else 12,
+                   self.race: 0 if self.lagging else 1}
+        action = self.rng.choices(list(weights), list(weights.values()))[0]
+        action(service)
+        if action == self.toggle and service.name == "web":
+            self.protected = False
+
+    # ---- disturbances ----
+
+    def app(self):
+        return self.rng.choice([app["app"] for app in get("n1", "apps")] or ["db"])
+
+    def drain(self):
+        node = self.rng.choice(NODES)
+        for other in NODES:
+            cluster("exec", other, "--", "netctl", "resume")
+        netctl(node, "drain")
+
+    def migrate(self):
+        netctl(self.rng.choice(NODES), "migrate", self.rng.choice([self.app(), "db"]), self.rng.choice(NODES))
+
+    def lag(self):
+        """A follower misses a change that restarts nothing."""
+        nodes = get("n1", "nodes")
+        self.lagging = self.rng.choice([node["node"] for node in nodes if not node["leader"]])
+        cluster("cut", self.lagging)
+        leader = next(node for node in NODES if node != self.lagging)
+        service = self.services["web"]
+        service.change(service.now, 5 - service.instances)
+        netctl(leader, *service.words(service.now)[:3], "--no-wait", *service.words(service.now)[3:])
+
+    def crash(self):
+        self.protected = False
+        netctl("n1", "signal", self.app(), "KILL")
+        self.audit()
+
+    def kill_netd(self):
+        node = self.rng.choice(NODES)
+        cluster("netd", node, "kill")
+        cluster("netd", node, "start")
+        until("netd", lambda: cluster("exec", node, "--", "netctl", "service", "del", "none").returncode == 1)
+
+    def partition(self):
+        self.protected = False
+        node = self.rng.choice(NODES)
+        other = next(n for n in NODES if n != node)
+        cluster("cut", node)
+        until("the failover", lambda: any(n["state"] != "up" for n in get(other, "nodes")))
+        cluster("heal", node)
+        until("the return", lambda: all(n["state"] == "up" for at in NODES for n in get(at, "nodes")))
+        self.audit()
+
+    def disturb(self):
+        weights = {self.drain: 4, self.migrate: 6, self.lag: 6, self.retag: 3, self.crash: 2, self.kill_netd: 1, self.partition: 0.7}
+        action = self.rng.choices(list(weights), list(weights.values()))[0]
+        self.counts[action.__name__] += 1
+        action()
+
+    # ---- checks ----
+
+    def check_invariants(self):
+        assert not (self.protected and self.watcher.web_was_down), "a command has taken the last instance of web away"
+        assert not os.path.exists(f"{SHARE}/empty"), "db has started on an empty directory"
+        builds = {p.build for p in self.watcher.seen if p.service == "api"}
+        assert builds <= self.builds, f"api has run from images that nobody asked for: {builds - self.builds}"
+
+    def converges(self, service):
+        wanted = [Process(service.name, service.now.version, service.now.build)] * service.instances
+        return list(service.processes().values()) == wanted and get("n1", "service", "show", service.name)[0]["state"] == "running"
+
+    def audit(self):
+        """Once nothing is in the way, the last acknowledged definitions run."""
+        self.check_invariants()
+        for node in NODES:
+            until("a resume", lambda: netctl(node, "resume").returncode == 0)
+        for service in self.services.values():
+            if service.now.bad:
+                service.change(Definition(next(self.numbers), build=service.now.build))
+                netctl("n1", *service.words(service.now))
+            if not service.runs:
+                service.runs = True
+                netctl("n1", "service", "start", service.name)
+            until(service, lambda: self.converges(service))
+        assert self.current_homes() == self.homes, "a home node has changed"
+        self.watcher.web_was_down, self.protected = False, True
+
+    def pull(self):
+        api = self.services["api"]
+        self.builds.add(self.tag)
+        api.change(dataclasses.replace(api.now, build=self.tag))
+        assert netctl("n2", "service", "restart", "api", "--pull").returncode == 0
+        assert self.converges(api)
+        self.spread_image()
+
+    def run(self, count):
+        for number in range(1, count + 1):
+            if self.rng.random() < 0.3:
+                self.disturb()
+            self.command()
+            self.check_invariants()
+            if number % AUDIT_EVERY == 0 or number == count:
+                self.audit()
+            if number % (2 * AUDIT_EVERY) == 0:
+                self.pull()
+        print(f"{count} commands: {dict(self.counts)}")
+
+
+print("seed", sys.argv[1])
+Run(int(sys.argv[1])).run(int(sys.argv[2]))

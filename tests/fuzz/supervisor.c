@@ -124,6 +124,10 @@ int node_setup(void)
 {
 	return asked % 7 ? 0 : -EROFS;
 }
+bool lifecycle_may_be_unready(void)
+{
+	return false;
+}
 bool lifecycle_refuses(struct supervisor_request rq, const char *op)
 {
 	return false;

@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 #include <optional>
 #include <random>
-#include <regex>
 
 #include <string>
 #include <vector>
@@ -71,6 +70,15 @@ std::optional<Words> read_file(std::string text)
 	return all;
 }
 
+std::string with_ending(const std::string &text, const char *ending)
+{
+	std::string result;
+
+	for (char c : text)
+		result += c == '\n' ? ending : std::string(1, c);
+	return result;
+}
+
 Words ask_shell(const std::string &arguments)
 {
 	setenv("ARGUMENTS", arguments.c_str(), 1);
@@ -109,8 +117,7 @@ TEST(Words, AnAcceptedLineMeansWhatItMeansInAShellWithAnyEnding)
 		accepted++;
 		EXPECT_EQ(*words, ask_shell(text)) << text;
 		for (const char *ending : {"\r\n", "\r"})
-			EXPECT_EQ(read_file(std::regex_replace(text, std::regex("\n"), ending)), words)
-				<< text;
+			EXPECT_EQ(read_file(with_ending(text, ending)), words) << text;
 	}
 }
 

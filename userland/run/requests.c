@@ -89,7 +89,7 @@ static json_t *run_hello(const char *name)
 		app_find_pids();
 	return json_pack(
 		"{s{sI sb sb ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-		"sb sb sb si sb sb sb sb sO* sO* sO* sO* ss* sb}}",
+		"sb sb sb si sb sb sb sb sO* sO* sO* sO* ss* sb so*}}",
 		"hello", "submission", (json_int_t)run.submission, "data_stream", 1, "throttle", 1, "name",
 		name, "state", run_state_name(run.state), "pid", run.pid, "main", run.main_pid, "cgroup_id",
 		(json_int_t)run.space.cgroup_id, "cgroup", run.space.cgroup, "uid", (int)run.opts.uid, "gid",
@@ -103,7 +103,8 @@ static json_t *run_hello(const char *name)
 		"image", run.opts.image, "settings",
 		json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
 		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL, "starting",
-		lifecycle_may_be_unready());
+		lifecycle_may_be_unready(), "generation",
+		run.opts.generation ? json_integer(run.opts.generation) : NULL);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */

@@ -113,6 +113,7 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	result = parse_definition(o, definition, false);
 	snprintf(o->name, sizeof(o->name), "%s", app);
 	apply_kept(o, kept);
+	o->generation = field_int(definition, "generation");
 	o->service = !field_true(definition, SERVICE_CARRIER);
 	if (!o->service)
 		json_object_set_new(o->settings, SERVICE_CARRIER, json_true());

@@ -173,6 +173,8 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
  * *result, or prints the error and returns an exit status.
  */
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
+/* Send a request, steal `args` and store the reply in *answer. Prints nothing, and returns 0 or -errno. */
+int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer);
 /* Like netctl_request() without a result. A netd that is too old to know the request counts as success. */
 int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
 /* The same with a result, which is NULL if netd does not know the request. */

@@ -137,8 +137,7 @@ int netctl_no_answer(int err)
 	}
 }
 
-/* Send a request, steal `args` and store the reply in *answer. Returns 0 or -errno. */
-static int call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer)
+int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer)
 {
 	struct event_arg e = {c, event};
 	int r = netdclient_call(cmd, args, on_event, &e, answer);
@@ -171,7 +170,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 		*result = json_array();
 		return EXIT_OK;
 	}
-	r = call(c, cmd, args, event, &answer);
+	r = netctl_call(c, cmd, args, event, &answer);
 	r = r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 	if (r == EXIT_OK)
 		*result = json_incref(json_object_get(answer, "result"));
@@ -190,7 +189,7 @@ bool netctl_is_unknown_request(json_t *answer)
 int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result)
 {
 	json_t *answer = NULL;
-	int r = call(c, cmd, args, NULL, &answer);
+	int r = netctl_call(c, cmd, args, NULL, &answer);
 
 	r = r < 0				? netctl_no_answer(r)
 	    : netctl_is_unknown_request(answer) ? EXIT_OK

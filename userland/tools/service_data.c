@@ -25,23 +25,32 @@ static void end_carrier(const char *name)
 	}
 }
 
-int service_data_migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
+static int migrate_carrier(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
 {
-	json_auto_t *request = args, *carrier = NULL;
-	const char *name = field_string(args, "app");
-	int r = name && !geteuid() ? netctl_request_if_known(c, "service-carry",
-							     json_pack("{ss}", "name", name), &carrier)
-				   : EXIT_OK;
+	int r;
 
-	if (json_array_size(carrier)) /* no client waits during its freeze */
-		json_object_del(request, "max_pause_ms");
-	r = r ?: netctl_request(c, "migrate", json_incref(request), event, result);
-	if (!json_array_size(carrier))
-		return r;
-	end_carrier(name);
+	json_object_del(args, "max_pause_ms"); /* no client waits during this freeze */
+	r = netctl_request(c, "migrate", json_incref(args), event, result);
+	end_carrier(field_text(args, "app"));
 	if (r == EXIT_OK)
 		json_object_set_new(json_array_get(*result, 0), "data_only", json_true());
 	return r;
+}
+
+int service_data_migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
+{
+	json_auto_t *request = args, *answer = NULL, *carrier = NULL;
+	const char *name = field_string(args, "app");
+	int r = netctl_call(c, "migrate", json_incref(request), event, &answer);
+
+	if (r < 0)
+		return netctl_no_answer(r);
+	if (name && strstr(field_text(answer, "error"), "no such application"))
+		r = netctl_request_if_known(c, "service-carry", json_pack("{ss}", "name", name), &carrier);
+	if (json_array_size(carrier))
+		return migrate_carrier(c, request, event, result);
+	*result = json_incref(json_object_get(answer, "result"));
+	return r ?: netctl_status_of(answer);
 }
 
 static void drain_one(struct netctl *c, const char *name, json_t *drained)

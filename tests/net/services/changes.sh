@@ -86,6 +86,14 @@ on n2 netctl service add one -- sleep 6d
 assert_fails 1 wait $!
 has 'was changed by another command' "$TMP/replaced"
 
+step "a start that was cancelled too late does not pass for that of the next definition"
+for i in $(seq 10); do
+	on n1 netctl service add quick --no-wait -- sleep "1$i"d >/dev/null
+	sleep "0.0$((i - 1))" # the second command meets each phase of the first start
+	on n1 netctl service add quick -- sleep "2$i"d >/dev/null
+	assert_eq "$(get n1 'apps quick' '.[0].cmd')" "sleep 2${i}d"
+done
+
 step "a lagging node says so, and its commands decide on the current state"
 late=$(get n1 nodes 'map(select(.leader | not))[-1].node')
 other=$(get n1 nodes '.[] | select(.leader).node')

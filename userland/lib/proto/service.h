@@ -16,6 +16,7 @@
  * For a start, netd adds these fields:
  *
  *   kept     the fields of netd/sets/kept_table.h, and "many_files" for a definition of release 0.3
+ *   generation  that of the service; the hello repeats it
  *   carrier  true for the application of netd/services/carrier.c, which then has that key in its settings
  *
  * ssi-run reads a definition in three modes:

@@ -39,6 +39,7 @@
  *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
  *              record was reconstructed and may be incomplete. An HTTPS check is in "https", and
  *              "what" then has a TCP check for older supervisors.
+ *   generation  only for a service: identifies the definition with which it was started
  *   starting   true until the program has reported that it is ready, and --post has run. The event
  *              "stage" has the new value.
  *   undecided  true if the application was killed while frozen for a migration. The supervisor

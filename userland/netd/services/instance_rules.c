@@ -188,7 +188,7 @@ static enum instance_action decide_running(const struct instance_facts *f, struc
 		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
 	if (v->state == INSTANCE_RUNNING)
 		return instance_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
-	if (instance_outdated(f->service, v) || f->wrong_image)
+	if (instance_outdated(f->service, v) || f->is_mistaken)
 		return change(f, step, INSTANCE_STOPPING);
 	return f->ready && f->launch != LAUNCH_RUNS ? change(f, step, INSTANCE_RUNNING) : ACT_NOTHING;
 }

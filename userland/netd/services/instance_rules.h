@@ -50,13 +50,13 @@ struct instance_facts {
 	bool name_taken;   /* it exists, and was not started for a service */
 	/* The remaining facts are about this node, and are needed only if it is the owner. */
 	enum launch_state launch;
-	bool ready;	  /* the application accepts clients */
-	bool supervised;  /* a supervisor has the name, and may still be writing its log */
-	bool usable;	  /* the instance may be started here */
-	bool halted;	  /* the cluster is shut down, or a service that this one starts after is stopped */
-	bool needed;	  /* the whole service stops, and services that start after it are still running */
-	bool killed;	  /* the stop timeout has ended the application, and the record does not say so yet */
-	bool wrong_image; /* another instance has resolved the image differently */
+	bool ready;	 /* the application accepts clients */
+	bool supervised; /* a supervisor has the name, and may still be writing its log */
+	bool usable;	 /* the instance may be started here */
+	bool halted;	 /* the cluster is shut down, or a service that this one starts after is stopped */
+	bool needed;	 /* the whole service stops, and services that start after it are still running */
+	bool killed;	 /* the stop timeout has ended the application, and the record does not say so yet */
+	bool is_mistaken; /* the application is from a cancelled start, or has another image than its siblings */
 	/* For a running instance that is outdated: */
 	const char *obstacle; /* why it could not be started again, or NULL */
 	enum trial_state trial;

@@ -48,6 +48,7 @@ char *kept_definition(struct netd *n, const struct kddm_object *service, const c
 	json_object_update_new(kept, kept_get(&n->sets, app));
 	json_object_set_new(kept, "many_files", json_boolean(!(v->flags & SERVICE_DEFAULT_FILES)));
 	json_object_set_new(definition, "kept", kept);
+	json_object_set_new(definition, "generation", json_integer((json_int_t)v->generation));
 	return json_dumps(definition, JSON_COMPACT);
 }
 

@@ -130,6 +130,8 @@ static void add_running_facts(struct pass *p, const struct instance *i, const st
 {
 	const struct instance_value *v = &i->value;
 	struct netd *n = p->netd;
+	json_t *hello = supervisor_hello(supervisors_find(apps_supervisors(n->apps), v->app));
+	json_t *generation = json_object_get(hello, "generation");
 	enum kept_state kept;
 
 	if (f->halted || !instance_wanted(f->service, v->index)) {
@@ -138,9 +140,11 @@ static void add_running_facts(struct pass *p, const struct instance *i, const st
 	} else if (instance_outdated(f->service, v)) {
 		if (v->state == INSTANCE_RUNNING)
 			rolling_facts(n, i, service, f, p->why);
-	} else if (supervisors_find(apps_supervisors(n->apps), v->app)) {
+	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
+		f->is_mistaken = true;
+	} else if (hello) {
 		kept = kept_store(n, i, app);
-		f->wrong_image = kept == KEPT_OTHER_IMAGE;
+		f->is_mistaken = kept == KEPT_OTHER_IMAGE;
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   launch_is_ready(n, v->app, app);
 	}

@@ -60,9 +60,10 @@ struct run_opts {
 	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
 	bool again;    /* restarted by its supervisor: see restart.h */
 	bool service;  /* an instance of a service: netd restarts it; see lib/proto/service.h */
-	bool remote;   /* started for an ssi-run on another node: see remote.h */
-	bool recorded; /* --keeper: the previous supervisor sends a start record with the images */
-	bool follows;  /* set by netd: connections to local programs can be split across nodes */
+	json_int_t generation; /* of the service, or 0 */
+	bool remote;	       /* started for an ssi-run on another node: see remote.h */
+	bool recorded;	       /* --keeper: the previous supervisor sends a start record with the images */
+	bool follows;	       /* set by netd: connections to local programs can be split across nodes */
 };
 
 enum opts_result {

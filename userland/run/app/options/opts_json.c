@@ -61,6 +61,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->calls_all = has_flag(flags, "calls-all");
 	o->follows = has_flag(flags, "follows");
 	o->service = has_flag(flags, "service");
+	o->generation = field_int(desc, "generation");
 	o->recorded = field_true(desc, "record");
 	o->share = strchr(name, '@');
 	json_decref(o->rules);

@@ -65,4 +65,4 @@ on n1 pkill -CONT -x netd
 on n1 systemctl reboot || :
 is_off() { cluster status | has 'n1 off'; }
 wait_for "n1 is off" 40 is_off
-assert_eq "$(sed -n '/n[23]/,$p' "$share/journal" | grep -c n1)" 0 "writes of the replaced instance"
+assert_empty sed -n '/n[23]/,${/n1/p}' "$share/journal"

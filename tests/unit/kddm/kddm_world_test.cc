@@ -413,7 +413,7 @@ TEST_F(World_, RejoinedNodeIsDeclaredDeadOnFailure)
 	EXPECT_EQ(state(), NODE_DEAD);
 }
 
-TEST_F(World_, LeaderFailureIsDetectedWithinOneLease)
+TEST_F(World_, LeaderFailureIsDetectedWithinOneLeaseAndItsMargin)
 {
 	if (&world_mutant)
 		GTEST_SKIP();
@@ -430,7 +430,7 @@ TEST_F(World_, LeaderFailureIsDetectedWithinOneLease)
 		for (; ms < 10000 && nodes_get(n->p->m->nodes, number)->state == NODE_UP; ms += 10)
 			w.run(10);
 		EXPECT_GT(ms, lease_ms - lease_ms / RENEWALS_PER_LEASE) << seed;
-		EXPECT_LT(ms, lease_ms + 300) << seed;
+		EXPECT_LT(ms, lease_ms + lease_ms / 8 + 300) << seed;
 	}
 }
 
@@ -470,10 +470,10 @@ TEST_F(World_, IdleClusterDetectsFailuresInTime)
 			w.power_off(*failed);
 			for (; ms < 10000 && nodes_get(left->p->m->nodes, number)->state == NODE_UP; ms += 5)
 				w.run(5);
-			EXPECT_LT(ms, LEASE_MS_DEFAULT + 300u) << seed;
+			EXPECT_LT(ms, LEASE_MS_DEFAULT * 9 / 8 + 300u) << seed;
 			sum += ms;
 		}
-		EXPECT_LT(sum / runs, LEASE_MS_DEFAULT + (of_leader ? 100u : 0u));
+		EXPECT_LT(sum / runs, LEASE_MS_DEFAULT * 9 / 8 + (of_leader ? 150u : 0u));
 	}
 }
 

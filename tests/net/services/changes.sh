@@ -19,7 +19,7 @@ web 3 1d
 refused 'netctl service rollback web' web 3 1.5
 assert_eq "$(count 1d)" 2
 survivors=$(pids 1d)
-refused 'exited with status 125' web 3 wrong
+refused 'netctl service rollback web' web 3 wrong
 on n2 netctl service rollback web | has -e '+ -- timeout 1d'
 assert_eq "$(count 1d)" 3
 assert_match "$(pids 1d)" "${survivors// /.*}"

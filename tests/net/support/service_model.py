@@ -64,7 +64,8 @@ def processes():
             if service:
                 with open(f"/proc/{pid}/environ") as file:
                     env = dict(entry.partition("=")[::2] for entry in file.read().split("\0"))
-                found[pid] = Process(service, env["VERSION"], env.get("BUILD"))
+                if env["OWNER"] == SHARE:  # other clusters may be running
+                    found[pid] = Process(service, env["VERSION"], env.get("BUILD"))
         except (OSError, KeyError):
             pass  # the process has exited
     return found
@@ -103,7 +104,7 @@ class Service:
 
     def words(self, definition):
         return ["service", "add", self.name, *OPTIONS[self.name], "--instances", str(self.instances),
-                "--env", f"VERSION={definition.version}", "--", *(definition.bad or PROGRAMS[self.name])]
+                "--env", f"OWNER={SHARE}", "--env", f"VERSION={definition.version}", "--", *(definition.bad or PROGRAMS[self.name])]
 
     def change(self, definition, instances=None):
         """A rollback skips the definitions that have not replaced all processes of an earlier one."""

@@ -87,10 +87,10 @@ assert_fails 1 wait $!
 has 'was changed by another command' "$TMP/replaced"
 
 step "a start that was cancelled too late does not pass for that of the next definition"
-for i in $(seq 10); do
+for i in $(seq 40); do
 	on n1 netctl service add quick --no-wait -- sleep "1$i"d >/dev/null
-	sleep "0.0$((i - 1))" # the second command meets each phase of the first start
-	on n1 netctl service add quick -- sleep "2$i"d >/dev/null
+	sleep "0.0$((i % 10))" # the second command meets each phase of the first start
+	on n1 netctl service add quick -j -- sleep "2$i"d | jq -e '.[0] | has("killed") | not' >/dev/null
 	assert_eq "$(get n1 'apps quick' '.[0].cmd')" "sleep 2${i}d"
 done
 

@@ -147,12 +147,22 @@ static void on_post_done(const char *failure)
 	set_timeout(-1);
 }
 
+/* Just after the start, ssi-init may not have created the program's process yet. */
+static void deliver_stop_signal(struct timer *t)
+{
+	if (run.state != RUN_MOVED && run.space.init > 0 &&
+	    app_signal_program(number_or("stop-signal", app_image_signal(SIGTERM)), false) == -ESRCH)
+		loop_timer(t, RETRY_MS);
+}
+
 static void send_stop_signal(const char *failure)
 {
+	static struct timer delivery = {.fn = deliver_stop_signal};
+
 	if (failure && run.state == RUN_RUNNING && run.space.init > 0)
 		run_say("warning: %s", failure);
 	set_timeout(lifecycle_stop_ms());
-	app_signal_program(number_or("stop-signal", app_image_signal(SIGTERM)), false);
+	deliver_stop_signal(&delivery);
 }
 
 static void advance(struct timer *t)

@@ -384,7 +384,7 @@ static int supervise(void)
 		return run_loop();
 	code = supervisor_listen(&request_handlers);
 	if (code < 0) /* a plain start keeps the status of earlier releases */
-		return code == -EADDRINUSE && submit_is_used() ? RUN_TAKEN : RUN_EXIT;
+		return code == -EADDRINUSE && (submit_is_used() || o->service) ? RUN_TAKEN : RUN_EXIT;
 	leave_session();
 	code = begin_start();
 	if (!code)

@@ -19,6 +19,8 @@
 #define LISTEN_MS    10000 /* a backend that opens no port counts as ready after this time */
 #define POLL_MS	     100
 #define OUTPUT_LINES 10
+#define RUN_TAKEN    124
+#define CANCEL_MS    10000 /* how long the supervisor of a cancelled start may keep the name */
 #define RUN_FAILED   125
 
 struct launch {
@@ -30,6 +32,7 @@ struct launch {
 };
 
 static struct launch *launches;
+static int64_t cancelled_ms; /* monotonic_ms() of the last cancelled start */
 
 static struct launch **link_of(const char *app)
 {
@@ -92,6 +95,11 @@ static void on_launched(void *arg, const struct spawn_result *result)
 	struct launch *l = arg;
 
 	l->launcher = NULL;
+	if (result->status == RUN_TAKEN && !l->has_run && monotonic_ms() - cancelled_ms < CANCEL_MS) {
+		launch_forget(l->app); /* the start is repeated, and does not count as a failure */
+		services_wake(POLL_MS);
+		return;
+	}
 	/* If a step of the start has failed, the message says more than the application's exit. */
 	if (result->failure && (l->end.kind == END_NONE || result->status == RUN_FAILED)) {
 		l->end.kind = END_START;
@@ -131,6 +139,7 @@ void launch_begin(struct netd *n, const char *app, const struct kddm_object *ser
 void launch_cancel(const char *app)
 {
 	spawn_abandon(&(*link_of(app))->launcher);
+	cancelled_ms = monotonic_ms();
 	services_wake(0);
 }
 

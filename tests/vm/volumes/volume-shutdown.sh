@@ -4,7 +4,7 @@
 # nodes: 2
 # layer: dovecot-imapd postgresql
 # `netctl shutdown --poweroff` stops a client, then PostgreSQL on its volume, and then the machines. After the next boot both
-# services start by themselves, and PostgreSQL needs no crash recovery.
+# services start automatically, and PostgreSQL needs no crash recovery.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 data=/var/lib/postgresql/17/main

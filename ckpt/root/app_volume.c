@@ -47,11 +47,13 @@ static int mount_content(void)
 {
 	_free_ char *device = realpath(volume_device_link(app_volume.name).path, NULL);
 	_close_ int place = device ? safe_path_open(app_volume.place, true) : -errno, content = -1;
+	char options[64] = VOLUME_MOUNT_OPTIONS; /* netd of release 0.3 does not choose them */
 
 	if (place < 0)
 		return place;
+	readlink(volume_link(app_volume.name, "options").path, options, sizeof(options) - 1);
 	mkdir(VOLUME_MOUNT, 0700);
-	if (mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) < 0)
+	if (mount(device, VOLUME_MOUNT, "ext4", VOLUME_MOUNT_FLAGS, options) < 0)
 		return -errno;
 	content = open_tree(AT_FDCWD, CONTENT, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_SYMLINK_NOFOLLOW);
 	if (content < 0 ||

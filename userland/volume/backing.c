@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * The storage of a copy. Its directory has the files `data`, which is the image or a symlink to the block device, and
- * `meta`, DRBD's metadata. `meta` is created last, so a copy without it is incomplete.
+ * `meta`, DRBD's metadata. `meta` is created last, so a copy without it is incomplete. evidence.c adds the file `generation`.
  */
 #include <linux/loop.h>
 #include <sys/ioctl.h>
@@ -12,10 +12,11 @@
 #include "userland/lib/kernel/loop_device.h"
 #include "volume.h"
 
-#define RESERVE_BYTES (256LL << 20) /* stays free, because the Raft log may be on the same file system */
-#define BLKID_NOTHING 2
+#define RESERVE_BYTES  (256LL << 20) /* stays free, because the Raft log may be on the same file system */
+#define BLKID_NOTHING  2
+#define ALLOCATE_BYTES (1ULL << 30) /* at a time, because the file's other writers wait meanwhile */
 
-static struct volume_path file_of(const struct volume_order *o, const char *name)
+struct volume_path backing_file(const struct volume_order *o, const char *name)
 {
 	struct volume_path p;
 
@@ -28,13 +29,7 @@ static bool exists(const struct volume_order *o, const char *name)
 {
 	struct stat st;
 
-	return lstat(file_of(o, name).path, &st) == 0 || errno != ENOENT;
-}
-
-/* One bit for each 4 KiB, and the activity log. */
-static uint64_t meta_bytes(uint64_t bytes)
-{
-	return roundup(bytes >> 15, 1 << 20) + (1 << 20);
+	return lstat(backing_file(o, name).path, &st) == 0 || errno != ENOENT;
 }
 
 static int sync_path(const char *path)
@@ -89,7 +84,7 @@ int64_t backing_room(const struct volume_order *o)
 		return !filesystem_belongs(o->device, o->id) && check_blank(o->device) ? -1
 										       : size_of(o->device);
 	room = free_bytes();
-	lstat(file_of(o, "data").path, &st);
+	lstat(backing_file(o, "data").path, &st);
 	return room < 0 ? -1 : room + st.st_blocks * S_BLKSIZE;
 }
 
@@ -107,14 +102,16 @@ static int check_room(const struct volume_order *o)
 static int allocate(const char *path, uint64_t bytes)
 {
 	_close_ int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-	int err = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
+	int err = fd < 0 ? errno : 0;
 
+	for (uint64_t at = 0; !err && at < bytes; at += ALLOCATE_BYTES)
+		err = posix_fallocate(fd, (off_t)at, (off_t)MIN(bytes - at, ALLOCATE_BYTES));
 	return err ? fail("cannot allocate %s: %s", path, strerror(err)) : sync_path(path);
 }
 
-static int allocate_data(const struct volume_order *o)
+int backing_allocate(const struct volume_order *o)
 {
-	return *o->device ? 0 : allocate(file_of(o, "data").path, o->bytes);
+	return *o->device ? 0 : allocate(backing_file(o, "data").path, o->bytes);
 }
 
 /* ---- devices ---- */
@@ -148,24 +145,25 @@ static int drbdmeta(const struct volume_order *o, const char *command, const cha
 /* By default, DRBD splits all requests into 4 KiB until it has met a peer, which a single copy never does. */
 static int create_meta(const struct volume_order *o)
 {
-	const struct volume_path fresh = file_of(o, "meta.new");
+	const struct volume_path fresh = backing_file(o, "meta.new");
 
 	unlink(fresh.path);
-	if (allocate(fresh.path, meta_bytes(o->bytes)) || provide(o, fresh.path, "meta") ||
+	if (allocate(fresh.path, metadata_bytes(o->bytes)) || provide(o, fresh.path, "meta") ||
 	    drbdmeta(o, "create-md", "--peer-max-bio-size=1048576") ||
-	    allocate(fresh.path, meta_bytes(o->bytes)))
+	    (o->seeded && !*o->device && metadata_seed(o, fresh.path)) ||
+	    allocate(fresh.path, metadata_bytes(o->bytes)))
 		return -1;
-	if (rename(fresh.path, file_of(o, "meta").path) < 0)
+	if (rename(fresh.path, backing_file(o, "meta").path) < 0)
 		return fail("cannot rename %s: %m", fresh.path);
-	return sync_path(file_of(o, "").path) ?: sync_path(VOLUME_STATE_DIR);
+	return sync_path(backing_file(o, "").path) ?: sync_path(VOLUME_STATE_DIR);
 }
 
 /* A mirror gets a small file system, whose UUID identifies the copy until the content has arrived. */
 static int create_data(const struct volume_order *o)
 {
-	const struct volume_path data = file_of(o, "data");
+	const struct volume_path data = backing_file(o, "data");
 
-	if (*o->device ? replace_symlink(o->device, data.path) : allocate_data(o))
+	if (*o->device ? replace_symlink(o->device, data.path) : backing_allocate(o))
 		return -1;
 	if (!o->owner)
 		return filesystem_belongs(data.path, o->id)
@@ -183,35 +181,59 @@ int backing_create(const struct volume_order *o)
 
 	if (o->owner && exists(o, "meta"))
 		return 0;
-	readlink(file_of(o, "data").path, device, sizeof(device) - 1);
+	readlink(backing_file(o, "data").path, device, sizeof(device) - 1);
 	if ((strcmp(device, o->device) != 0 && backing_erase(o)) || check_room(o))
 		return -1;
-	mkdir(file_of(o, "").path, 0700);
-	unlink(file_of(o, "meta").path);
+	mkdir(backing_file(o, "").path, 0700);
+	unlink(backing_file(o, "meta").path);
+	unlink(backing_file(o, "generation").path);
 	/* mkfs and drbdmeta may punch holes, so both files are allocated again afterwards. */
-	return sync_path(file_of(o, "").path) ?: create_data(o) ?: allocate_data(o) ?: create_meta(o);
+	return sync_path(backing_file(o, "").path) ?: create_data(o) ?: backing_allocate(o) ?: create_meta(o);
+}
+
+static int64_t damaged(const char *path, const char *how)
+{
+	fail("%s %s", path, how);
+	return -VOLUME_EXIT_DAMAGED;
+}
+
+/* Returns the size that the metadata records. The order can name a larger size, to which the copy has yet to grow. */
+static int64_t check_files(const struct volume_order *o)
+{
+	const struct volume_path data = backing_file(o, "data"), meta = backing_file(o, "meta");
+	const char *shown = *o->device ? o->device : data.path;
+	uint8_t block[FS_BLOCK];
+	struct superblock fs;
+	uint64_t bytes;
+
+	if (!filesystem_read(data.path, &fs))
+		return fail("cannot read %s: %m", shown);
+	if (fs.id != o->id) /* the names of block devices can change at a reboot */
+		return *o->device ? fail("%s does not contain this volume", shown)
+				  : damaged(shown, "does not contain this volume");
+	if (!read_first_block(meta.path, block))
+		return fail("cannot read %s: %m", meta.path);
+	if (!metadata_is_valid(block))
+		return damaged(meta.path, "is not DRBD's metadata");
+	bytes = metadata_copy_bytes(block, o->bytes_before);
+	if (bytes < o->bytes_before || size_of(data.path) < (int64_t)bytes)
+		return damaged(shown, "is smaller than the volume");
+	return (int64_t)bytes;
 }
 
 int64_t backing_open(const struct volume_order *o)
 {
-	const struct volume_path data = file_of(o, "data");
-	int64_t size;
+	int64_t bytes;
 
 	if (o->stale && (!exists(o, "data") || !exists(o, "meta")) && backing_create(o))
 		return -1;
-	size = size_of(data.path);
-	if (size < 0)
+	bytes = check_files(o);
+	if (bytes < 0)
+		return bytes;
+	if (provide(o, backing_file(o, "data").path, "data") ||
+	    provide(o, backing_file(o, "meta").path, "meta") || drbdmeta(o, "apply-al", NULL))
 		return -1;
-	/* The names of block devices can change at a reboot. */
-	if (!filesystem_belongs(data.path, o->id))
-		return fail("%s cannot be read, or does not contain this volume",
-			    *o->device ? o->device : data.path);
-	if (provide(o, data.path, "data") || provide(o, file_of(o, "meta").path, "meta") ||
-	    drbdmeta(o, "apply-al", NULL))
-		return -1;
-	/* After an interrupted growth, the metadata may cover less than the order names. */
-	size = MIN(size, (size_of(file_of(o, "meta").path) - (1 << 20)) << 15);
-	return MIN(size, (int64_t)o->bytes);
+	return bytes;
 }
 
 int backing_flush(unsigned int number)
@@ -228,16 +250,16 @@ static int update_loop(const struct volume_order *o, const char *suffix)
 
 int backing_grow(const struct volume_order *o)
 {
-	if (size_of(file_of(o, "data").path) < (int64_t)o->bytes && check_room(o))
+	if (size_of(backing_file(o, "data").path) < (int64_t)o->bytes && check_room(o))
 		return -1;
-	if (allocate(file_of(o, "meta").path, meta_bytes(o->bytes)) || update_loop(o, "meta"))
+	if (allocate(backing_file(o, "meta").path, metadata_bytes(o->bytes)) || update_loop(o, "meta"))
 		return -1;
-	return *o->device ? 0 : allocate_data(o) ?: update_loop(o, "data");
+	return *o->device ? 0 : backing_allocate(o) ?: update_loop(o, "data");
 }
 
 bool backing_undo_growth(const struct volume_order *o)
 {
-	const struct volume_path data = file_of(o, "data");
+	const struct volume_path data = backing_file(o, "data");
 	const int64_t before = (int64_t)o->bytes_before;
 
 	return size_of(drbd_device(o->number).path) == before &&
@@ -246,16 +268,17 @@ bool backing_undo_growth(const struct volume_order *o)
 
 int backing_erase(const struct volume_order *o)
 {
-	const struct volume_path data = file_of(o, "data");
+	const struct volume_path data = backing_file(o, "data");
 	struct stat st;
 
 	if (stat(data.path, &st) == 0 && S_ISBLK(st.st_mode) && filesystem_belongs(data.path, o->id) &&
 	    tool_run(WORDS("wipefs", "--all", data.path)))
 		return -1;
-	unlink(file_of(o, "meta").path);
-	unlink(file_of(o, "meta.new").path);
+	unlink(backing_file(o, "meta").path);
+	unlink(backing_file(o, "meta.new").path);
+	unlink(backing_file(o, "generation").path);
 	unlink(data.path);
-	return rmdir(file_of(o, "").path) < 0 && errno != ENOENT
-		       ? fail("cannot remove %s: %m", file_of(o, "").path)
+	return rmdir(backing_file(o, "").path) < 0 && errno != ENOENT
+		       ? fail("cannot remove %s: %m", backing_file(o, "").path)
 		       : 0;
 }

@@ -18,10 +18,20 @@ enum command {
 	RESIZE,
 	PRIMARY,
 	SECONDARY,
+	START_VERIFY = 17,
 	RESUME_IO = 24,
-	DOWN = 27
+	DOWN = 27,
+	DISK_OPTIONS
 };
-enum { NEST_CONTEXT = 2, NEST_DISK, NEST_NET = 5, NEST_ROLE, NEST_RESIZE, NEST_DISCONNECT = 12 };
+enum {
+	NEST_CONTEXT = 2,
+	NEST_DISK,
+	NEST_NET = 5,
+	NEST_ROLE,
+	NEST_RESIZE,
+	NEST_VERIFY = 9,
+	NEST_DISCONNECT = 12
+};
 enum { CONTEXT_VOLUME = 1, CONTEXT_RESOURCE, CONTEXT_OWN, CONTEXT_OTHER };
 enum {
 	DISK_DATA = 1,
@@ -45,20 +55,30 @@ enum {
 	NET_TIMEOUT_DS,
 	NET_PING_S,
 	NET_PING_TIMEOUT_DS,
-	NET_BUFFERS = 14,
+	NET_TIMEOUTS_MAX = 13,
+	NET_BUFFERS,
 	NET_DISCARD = 25,
 	NET_SOCKET_CHECK_DS = 34
 };
-enum { RESIZE_SECTORS = 1, RESIZE_FORCE };
+enum { RESIZE_SECTORS = 1, RESIZE_FORCE, RESIZE_NO_RESYNC };
+enum { VERIFY_FIRST_SECTOR = 1, VERIFY_END_SECTOR };
 enum { FORCE = 1 }; /* in NEST_ROLE and NEST_DISCONNECT */
-enum { CODE_IN_USE = -12, CODE_FIRST_GOOD = 1, CODE_LAST_GOOD = 101, CODE_NO_RESOURCE = 158 };
+enum {
+	CODE_IN_USE = -12,
+	CODE_FIRST_GOOD = 1,
+	CODE_LAST_GOOD = 101,
+	CODE_NO_PEER_YET = 153,
+	CODE_NO_RESOURCE = 158
+};
 
 #define NO_MINOR	 UINT32_MAX
 #define META_EXTERNAL	 ((uint32_t)-2)
 #define ON_ERROR_DETACH	 2
 #define FENCING_HOLDS_IO 2 /* resource-and-stonith */
 #define PROTOCOL_C	 3
-#define CHECKSUM	 "blake2b-256"
+#define RATE_MAX_KIB	 (4 << 20) /* per second; the kernel's maximum */
+#define RATE_LIMITED_KIB (64 << 10)
+#define BUFFERS_MAX	 131072 /* pages; DRBD requests at most half of them in 100 ms */
 #define UNMOUNT_TRIES	 500
 #define UNMOUNT_STEP_US	 10000
 
@@ -167,13 +187,22 @@ int drbd_attach(unsigned int number, uint64_t bytes)
 	mnl_attr_put_u64(nlh, DISK_SIZE, bytes >> 9);
 	mnl_attr_put_u32(nlh, DISK_ON_ERROR, ON_ERROR_DETACH);
 	mnl_attr_put_u32(nlh, DISK_FENCING, FENCING_HOLDS_IO);
-	/* DRBD's default of 250 KiB/s beside application I/O would leave a busy volume without a mirror for hours. */
-	mnl_attr_put_u32(nlh, DISK_SYNC_RATE, 100 << 10);
-	mnl_attr_put_u32(nlh, DISK_SYNC_MIN, 40 << 10);
-	mnl_attr_put_u32(nlh, DISK_SYNC_MAX, 1 << 20);
-	mnl_attr_put_u32(nlh, DISK_SYNC_WINDOW, (4 << 20) >> 9);
 	mnl_attr_nest_end(nlh, nest);
 	return check(submit(nlh), "attach the copy");
+}
+
+/* Application I/O does not throttle a resynchronization. The window limits the delay that the application sees. */
+static int set_rate(unsigned int number, uint32_t max_kib)
+{
+	struct nlmsghdr *nlh = request(DISK_OPTIONS, number);
+	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_DISK);
+
+	mnl_attr_put_u32(nlh, DISK_SYNC_RATE, MIN(100 << 10, max_kib));
+	mnl_attr_put_u32(nlh, DISK_SYNC_MIN, 0);
+	mnl_attr_put_u32(nlh, DISK_SYNC_MAX, max_kib);
+	mnl_attr_put_u32(nlh, DISK_SYNC_WINDOW, (4 << 20) >> 9);
+	mnl_attr_nest_end(nlh, nest);
+	return check(submit(nlh), "set the rate");
 }
 
 /* DRBD identifies a connection only by its addresses. */
@@ -187,9 +216,13 @@ static int save_ends(const struct volume_order *o)
 		       : fail("cannot write to " VOLUME_RUN_DIR ": %m");
 }
 
-/* The ping detects a dead node at about the time at which its lease expires. */
-int drbd_connect(const struct volume_order *o)
+/*
+ * The ping detects a dead node at about the time at which its lease expires, and the timeout detects a mirror that
+ * answers pings but completes no write.
+ */
+static int request_connect(const struct volume_order *o)
 {
+	const char *checksum = o->sha256 ? "sha256" : "blake2b-256"; /* FIPS kernels reject the latter */
 	const uint32_t lease_ds = MIN(o->lease_ms / 100, 300);
 	struct nlmsghdr *nlh = request(CONNECT, NO_MINOR);
 	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
@@ -200,18 +233,39 @@ int drbd_connect(const struct volume_order *o)
 	nest = mnl_attr_nest_start(nlh, NEST_NET);
 	mnl_attr_put_strz(nlh, NET_SECRET, o->secret);
 	mnl_attr_put_strz(nlh, NET_HMAC, "sha256");
-	mnl_attr_put_strz(nlh, NET_CHECKSUMS, CHECKSUM);
-	mnl_attr_put_strz(nlh, NET_VERIFY, CHECKSUM);
+	mnl_attr_put_strz(nlh, NET_CHECKSUMS, checksum);
+	mnl_attr_put_strz(nlh, NET_VERIFY, checksum);
 	mnl_attr_put_u32(nlh, NET_PROTOCOL, PROTOCOL_C);
 	mnl_attr_put_u32(nlh, NET_CONNECT_S, 1);
-	mnl_attr_put_u32(nlh, NET_TIMEOUT_DS, MAX(2 * lease_ds, 60));
+	mnl_attr_put_u32(nlh, NET_TIMEOUT_DS, MAX(lease_ds * 3 / 2, 20));
+	mnl_attr_put_u32(nlh, NET_TIMEOUTS_MAX, 1);
 	mnl_attr_put_u32(nlh, NET_PING_S, 1);
 	mnl_attr_put_u32(nlh, NET_PING_TIMEOUT_DS, lease_ds);
 	mnl_attr_put_u32(nlh, NET_SOCKET_CHECK_DS, 1);
-	mnl_attr_put_u32(nlh, NET_BUFFERS, 8192);
+	mnl_attr_put_u32(nlh, NET_BUFFERS, BUFFERS_MAX);
 	mnl_attr_put_u8(nlh, NET_DISCARD, !o->owner);
 	mnl_attr_nest_end(nlh, nest);
-	return save_ends(o) ?: check(submit(nlh), "connect");
+	return check(submit(nlh), "connect");
+}
+
+int drbd_connect(const struct volume_order *o)
+{
+	return set_rate(o->number, RATE_MAX_KIB) ?: save_ends(o) ?: request_connect(o);
+}
+
+int drbd_compare(const struct volume_order *o)
+{
+	struct nlmsghdr *nlh;
+	struct nlattr *nest;
+
+	if (set_rate(o->number, o->limits_rate ? RATE_LIMITED_KIB : RATE_MAX_KIB))
+		return -1;
+	nlh = request(START_VERIFY, o->number);
+	nest = mnl_attr_nest_start(nlh, NEST_VERIFY);
+	mnl_attr_put_u64(nlh, VERIFY_FIRST_SECTOR, o->position >> 9);
+	mnl_attr_put_u64(nlh, VERIFY_END_SECTOR, (o->position + VOLUME_VERIFY_CHUNK_BYTES) >> 9);
+	mnl_attr_nest_end(nlh, nest);
+	return check(submit(nlh), "compare the copies");
 }
 
 /* The request fails if DRBD has dropped the connection. */
@@ -270,15 +324,30 @@ int drbd_resume(unsigned int number)
 	return check(submit(request(RESUME_IO, number)), "resume I/O");
 }
 
-int drbd_resize(unsigned int number, uint64_t bytes)
+int drbd_evict(unsigned int number)
+{
+	return drbd_disconnect(number) ?: drbd_resume(number) ?: drbd_demote(number);
+}
+
+static int request_resize(unsigned int number, uint64_t bytes, bool is_zero)
 {
 	struct nlmsghdr *nlh = request(RESIZE, number);
 	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_RESIZE);
 
 	mnl_attr_put_u64(nlh, RESIZE_SECTORS, bytes >> 9);
 	mnl_attr_put_u8(nlh, RESIZE_FORCE, true);
+	mnl_attr_put_u8(nlh, RESIZE_NO_RESYNC, is_zero);
 	mnl_attr_nest_end(nlh, nest);
-	return check(submit(nlh), "resize the device");
+	return submit(nlh);
+}
+
+/* DRBD leaves the added space unmarked only if it has met a peer since the attach. */
+int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero)
+{
+	const int code = request_resize(number, bytes, is_zero);
+
+	return check(code == CODE_NO_PEER_YET ? request_resize(number, bytes, false) : code,
+		     "resize the device");
 }
 
 int drbd_down(unsigned int number)

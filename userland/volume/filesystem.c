@@ -10,15 +10,41 @@
 #include "volume.h"
 
 #define UUID_PREFIX "6e657473-7369-8000"
-#define ID_OFFSET   (1024 + 0x68 + 8) /* the second half of the superblock's UUID */
 #define CONTENT	    VOLUME_MOUNT "/" VOLUME_CONTENT
+
+#define STATE_HAS_ERRORS 2
+#define FSCK_UNCORRECTED 4 /* and all higher exit statuses */
+
+/* Offsets in the first block. The fields are little-endian, except for the second half of the UUID. */
+enum { AT_MOUNT_TIME = 0x42c, AT_STATE = 0x43a, AT_ID = 0x470, AT_WRITTEN = 0x578, AT_ERROR_TIME = 0x5cc };
+
+static uint64_t field_at(const uint8_t *block, size_t offset)
+{
+	uint64_t value;
+
+	memcpy(&value, block + offset, sizeof(value));
+	return le64toh(value);
+}
+
+bool filesystem_read(const char *path, struct superblock *out)
+{
+	uint8_t block[FS_BLOCK];
+
+	if (!read_first_block(path, block))
+		return false;
+	out->id = __builtin_bswap64(field_at(block, AT_ID));
+	out->written_kib = field_at(block, AT_WRITTEN);
+	out->has_errors = field_at(block, AT_STATE) & STATE_HAS_ERRORS;
+	out->is_aborted = out->has_errors && (uint32_t)field_at(block, AT_ERROR_TIME) >=
+						     (uint32_t)field_at(block, AT_MOUNT_TIME);
+	return true;
+}
 
 bool filesystem_belongs(const char *path, uint64_t id)
 {
-	_close_ int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	uint64_t found;
+	struct superblock fs;
 
-	return pread(fd, &found, sizeof(found), ID_OFFSET) == sizeof(found) && be64toh(found) == id;
+	return filesystem_read(path, &fs) && fs.id == id;
 }
 
 /* Lazy initialization would punch holes into the image, and would write to both copies for a long time. */
@@ -33,15 +59,20 @@ int filesystem_make(const char *path, uint64_t id, uint64_t bytes)
 			      uuid, "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", path, blocks));
 }
 
-/* Returns the root directory or -1. The mount ends with this process. */
+/* Returns the root directory or -1, and prints nothing. The mount ends with this process. */
+static int open_root(const char *device)
+{
+	mkdir(VOLUME_MOUNT, 0700);
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
+	    mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) < 0)
+		return -1;
+	return open(VOLUME_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
 static int mount_privately(const char *device)
 {
-	int root = -1;
+	const int root = open_root(device);
 
-	mkdir(VOLUME_MOUNT, 0700);
-	if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0 &&
-	    mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) == 0)
-		root = open(VOLUME_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return root < 0 ? fail("cannot mount the file system: %m") : root;
 }
 
@@ -82,4 +113,53 @@ int filesystem_grow(const char *device, uint64_t bytes)
 		return -1;
 	return ioctl(root, EXT4_IOC_RESIZE_FS, &blocks) < 0 ? fail("cannot grow the file system: %m")
 							    : unmount(take_fd(root));
+}
+
+static bool can_be_mounted(const char *device)
+{
+	const int root = open_root(device);
+	const bool has_content = root >= 0 && access(CONTENT, F_OK) == 0;
+
+	if (root >= 0)
+		close(root);
+	umount(VOLUME_MOUNT);
+	return has_content;
+}
+
+int filesystem_try(const struct volume_order *o)
+{
+	const struct volume_path device = drbd_device(o->number);
+	struct superblock fs = {0};
+
+	if (!o->owner)
+		return !can_be_mounted(device.path) &&
+				       fail("the copy's file system cannot be mounted; see `dmesg`")
+			       ? -VOLUME_EXIT_DAMAGED
+			       : 0;
+	filesystem_read(device.path, &fs);
+	if (!fs.has_errors && can_be_mounted(device.path))
+		return 0;
+	if (tool_status(WORDS("e2fsck", "-p", "-f", device.path)) >= FSCK_UNCORRECTED ||
+	    !can_be_mounted(device.path))
+		return fail("a repair of the file system could delete files; back up the copy and run "
+			    "`e2fsck %s` on "
+			    "that node, or see `netctl volume revert --help`",
+			    device.path);
+	return puts("e2fsck has repaired the file system") < 0 ? -1 : 0;
+}
+
+int filesystem_use_barriers(unsigned int number)
+{
+	_close_ int root = -1, context = -1;
+	char options[48];
+
+	snprintf(options, sizeof(options), "/proc/fs/ext4/drbd%u/options", number);
+	if (!file_contains(options, "nobarrier"))
+		return 0;
+	root = mount_privately(drbd_device(number).path);
+	context = fspick(root, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
+	if (fsconfig(context, FSCONFIG_SET_FLAG, "barrier", NULL, 0) < 0 ||
+	    fsconfig(context, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) < 0)
+		return fail("cannot turn on the file system's barriers: %m");
+	return 0;
 }

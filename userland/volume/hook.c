@@ -6,6 +6,10 @@
 #include <limits.h>
 #include <sys/param.h>
 
+#include "userland/lib/kernel/cgroup_files.h"
+#include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/clock.h"
 #include "volume.h"
 
 #define PARAMETER      "/sys/module/drbd/parameters/usermode_helper"
@@ -13,6 +17,7 @@
 #define DEFAULT_HELPER "/sbin/drbdadm"
 #define PEER_IS_FENCED 4
 #define POLL_MAX_US    500000
+#define PATIENCE_MS    10000 /* leaves netd time to resume the writes of an application that is shutting down */
 
 static int set_helper(const char *path)
 {
@@ -50,12 +55,35 @@ void hook_uninstall(void)
 	unlink(PREVIOUS);
 }
 
+bool system_is_stopping(void)
+{
+	tool_status(WORDS("systemctl", "is-system-running"));
+	return !strcmp(tool_last_line(), "stopping");
+}
+
+/* A process that waits for a held write cannot exit, and systemd's final sync would wait too. */
+static void give_up_writes(unsigned int number)
+{
+	_close_ int lock = lock_run_file(number, "order");
+	char app[VOLUME_NAME_SIZE] = "", scope[PATH_MAX];
+	struct drbd_state state;
+
+	if (drbd_state_read(number, 1, &state) < 0 || !state.held)
+		return;
+	readlink(volume_run_file(number, "user").path, app, sizeof(app) - 1);
+	snprintf(scope, sizeof(scope), "%.3000s/" APP_SLICE "/%s", cgroup_root() ?: "", app_scope(app).name);
+	if (access(scope, F_OK) < 0 || cgroup_write(scope, "cgroup.kill", "1") == 0)
+		drbd_evict(number);
+}
+
 /*
  * DRBD asks whether the copy may be written without its peer. netd decides that, and then promotes the device or
- * resumes its I/O. This function therefore only confirms a decision, and never releases held writes itself.
+ * resumes its I/O. This function therefore only confirms a decision, and never releases the held writes of a running
+ * application. If no decision comes while the machine shuts down, it kills the application first.
  */
 static int fence_peer(unsigned int number)
 {
+	uint64_t asked_ms = monotonic_ms();
 	struct drbd_state state;
 
 	for (useconds_t us = 20000; drbd_state_read(number, 1, &state) == 0 && state.disk != DRBD_ABSENT;
@@ -63,6 +91,11 @@ static int fence_peer(unsigned int number)
 		if (!state.held)
 			return PEER_IS_FENCED;
 		usleep(us);
+		if (monotonic_ms() - asked_ms < PATIENCE_MS)
+			continue;
+		asked_ms = monotonic_ms();
+		if (system_is_stopping())
+			give_up_writes(number);
 	}
 	return EXIT_FAILURE;
 }

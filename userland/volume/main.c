@@ -4,14 +4,16 @@
 
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/net/ipsec.h"
+#include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/lib/util/version.h"
 #include "volume.h"
 
-static const char usage[] = "Usage: ssi-volume --check | --cleanup | --help | --version\n"
+static const char usage[] = "Usage: ssi-volume --check | --cleanup | --shutdown | --help | --version\n"
 			    "Manages this node's copies of volumes for netd. Use `netctl volume` instead.\n"
 			    "\n"
-			    "  --check    test whether this node can hold a copy\n"
-			    "  --cleanup  remove the DRBD devices of all volumes; the data is kept\n";
+			    "  --check     test whether this node can hold a copy\n"
+			    "  --cleanup   remove the DRBD devices of all volumes; the data is kept\n"
+			    "  --shutdown  detach the copies if the machine is shutting down\n";
 
 static struct drbd_state state_of(unsigned int number)
 {
@@ -36,6 +38,8 @@ static int load_module(void)
 	if (fscanf(f, "version: %d", &major) != 1 || major != 8)
 		return fail("the DRBD module has version %d, but volumes need the kernel's own version 8.4",
 			    major);
+	if (file_contains(DRBD_PROC, "(core:")) /* a newer DRBD that imitates 8.4 */
+		return fail("the DRBD module only imitates version 8.4, and volumes are not tested with it");
 	return 0;
 }
 
@@ -69,7 +73,8 @@ static int probe(const struct volume_order *o)
 
 static int detach(unsigned int number)
 {
-	static const char *const files[] = {"data", "meta", "ends", "user", "id"};
+	static const char *const files[] = {"data", "meta", "ends", "user", "evidence", "id"};
+	_close_ int watcher = lock_run_file(number, "watch"); /* netd has told the watcher to exit */
 	char lock[40];
 
 	drbd_outdate_mirror(number);
@@ -83,6 +88,7 @@ static int detach(unsigned int number)
 	return 0;
 }
 
+/* A copy that is too old stays attached, so that `netctl volume revert` can choose it. */
 static int attach(const struct volume_order *o)
 {
 	int64_t bytes;
@@ -99,12 +105,17 @@ static int attach(const struct volume_order *o)
 	    replace_symlink(drbd_device(o->number).path, volume_device_link(o->name).path) ||
 	    drbd_attach(o->number, (uint64_t)bytes)) {
 		detach(o->number);
-		return -1;
+		return bytes < 0 ? (int)bytes : -1;
 	}
-	return 0;
+	return evidence_check(o);
 }
 
-/* The owner's flushes do not wait for the mirror's disk cache, so a mirror must flush before it is relied on. */
+static int begin_session(const struct volume_order *o)
+{
+	return evidence_check(o) ?: (o->barriers ? filesystem_use_barriers(o->number) : 0) ?: drbd_connect(o);
+}
+
+/* A mirror that is not synchronous may have acknowledged writes in its disk's cache. */
 static int isolate(unsigned int number)
 {
 	return drbd_disconnect(number)
@@ -137,16 +148,12 @@ static int grow_or_give_up(const struct volume_order *o)
 /* ext4 punches holes when it initializes the new inode tables, so the image is allocated again at the end. */
 static int grow(const struct volume_order *o)
 {
-	const int err = (o->owner ? grow_or_give_up(o) : backing_grow(o)) ?: drbd_resize(o->number, o->bytes);
+	const int err = (o->owner ? grow_or_give_up(o) : backing_grow(o))
+				?: drbd_resize(o->number, o->bytes, !*o->device);
 
 	if (err)
 		return err;
 	return o->owner ? filesystem_grow(drbd_device(o->number).path, o->bytes) ?: backing_grow(o) : 0;
-}
-
-static int evict(unsigned int number)
-{
-	return drbd_disconnect(number) ?: drbd_resume(number) ?: drbd_demote(number);
 }
 
 static int carry_out(const struct volume_order *o)
@@ -159,15 +166,15 @@ static int carry_out(const struct volume_order *o)
 	case VOLUME_ATTACH:
 		return attach(o);
 	case VOLUME_CONNECT:
-		return drbd_connect(o);
+		return begin_session(o);
 	case VOLUME_ISOLATE:
-		if (o->owner)
+		if (o->consents)
 			drbd_outdate_mirror(o->number);
 		return isolate(o->number);
 	case VOLUME_PROMOTE: /* the record says that this copy is current, even if it is new to DRBD */
 		return drbd_promote(o->number, state_of(o->number).disk < DRBD_CONSISTENT);
 	case VOLUME_SPLIT:
-		return split(o->number);
+		return split(o->number) ?: evidence_check(o);
 	case VOLUME_RESUME:
 		return drbd_resume(o->number);
 	case VOLUME_GROW:
@@ -175,20 +182,27 @@ static int carry_out(const struct volume_order *o)
 	case VOLUME_DEMOTE:
 		return drbd_demote(o->number);
 	case VOLUME_EVICT:
-		return evict(o->number);
+		return drbd_evict(o->number);
 	case VOLUME_DETACH:
 		return detach(o->number);
 	case VOLUME_ERASE:
 		unlink(volume_run_file(o->number, "ungrown").path);
 		unlink(volume_device_link(o->name).path);
+		unlink(volume_link(o->name, "options").path);
 		return backing_erase(o);
+	case VOLUME_TRY_MOUNT:
+		return evidence_check(o) ?: filesystem_try(o);
+	case VOLUME_COMPARE:
+		return drbd_compare(o);
+	case VOLUME_WATCH:
+		return evidence_watch(o);
 	default:
 		return fail("unknown step %u; restart netd", o->step);
 	}
 }
 
-/* A volume that is still mounted is left alone. */
-static int clean_up(void)
+/* A volume that is still mounted is left alone. A closed socket may retransmit, so a shutdown keeps the policies. */
+static int detach_all(bool removes_policies)
 {
 	int err = 0;
 
@@ -198,12 +212,19 @@ static int clean_up(void)
 		if (lstat(volume_run_file(number, "id").path, &st) == 0 &&
 		    ((state_of(number).primary && drbd_demote(number)) || detach(number)))
 			err = -1;
-		else if (unlink(volume_run_file(number, "order").path) == 0)
+		else if (removes_policies && unlink(volume_run_file(number, "order").path) == 0)
 			ipsec_port_close((uint16_t)number, true);
 	}
-	if (!err)
-		hook_uninstall();
 	return err;
+}
+
+static int clean_up(void)
+{
+	if (detach_all(true))
+		return -1;
+	plaintext_filter_remove();
+	hook_uninstall();
+	return 0;
 }
 
 int main(int argc, char **argv)
@@ -220,6 +241,8 @@ int main(int argc, char **argv)
 		return -check_node();
 	if (!strcmp(option, "--cleanup"))
 		return -clean_up();
+	if (!strcmp(option, "--shutdown"))
+		return access(VOLUME_RUN_DIR, F_OK) == 0 && system_is_stopping() ? -detach_all(false) : 0;
 	if (!strcmp(option, "--version"))
 		return puts("ssi-volume " SSI_VERSION) < 0;
 	if (!strcmp(option, "--help"))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include <spawn.h>
 #include <stdarg.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -67,4 +68,32 @@ int replace_symlink(const char *target, const char *path)
 {
 	unlink(path);
 	return symlink(target, path) < 0 ? fail("cannot create %s: %m", path) : 0;
+}
+
+bool read_first_block(const char *path, uint8_t block[FS_BLOCK])
+{
+	_close_ int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	uint8_t aligned[FS_BLOCK] __attribute__((aligned(FS_BLOCK))) = {0};
+
+	fcntl(fd, F_SETFL, O_DIRECT);
+	if (read(fd, aligned, sizeof(aligned)) < 0)
+		return false;
+	memcpy(block, aligned, sizeof(aligned));
+	return true;
+}
+
+bool file_contains(const char *path, const char *text)
+{
+	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+	char content[4096] = "";
+
+	return read(fd, content, sizeof(content) - 1) > 0 && strstr(content, text);
+}
+
+int lock_run_file(unsigned int number, const char *suffix)
+{
+	const int fd = open(volume_run_file(number, suffix).path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+	flock(fd, LOCK_EX);
+	return fd;
 }

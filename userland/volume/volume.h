@@ -24,6 +24,12 @@ int tool_status(const char *const *argv);
 int tool_run(const char *const *argv);
 /* Returns the last line that the latest program printed. */
 const char *tool_last_line(void);
+/* Reads the first block, past the page cache. Prints nothing, and returns false on failure. */
+bool read_first_block(const char *path, uint8_t block[FS_BLOCK]);
+/* Returns true if the first 4 KiB of the file contain `text`. */
+bool file_contains(const char *path, const char *text);
+/* Returns the locked file in VOLUME_RUN_DIR, after waiting for it. */
+int lock_run_file(unsigned int number, const char *suffix);
 int replace_symlink(const char *target, const char *path);
 
 /* ---- drbd.c ---- */
@@ -41,38 +47,73 @@ int drbd_promote(unsigned int number, bool force);
 /* Waits a few seconds for the file system to be unmounted. */
 int drbd_demote(unsigned int number);
 int drbd_resume(unsigned int number);
-int drbd_resize(unsigned int number, uint64_t bytes);
+/* `is_zero` says that the added space contains only zeros. */
+int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero);
+int drbd_compare(const struct volume_order *o);
+/* Completes the held writes without the mirror, and releases the device. */
+int drbd_evict(unsigned int number);
 int drbd_down(unsigned int number);
 
 /* ---- backing.c ---- */
 
+struct volume_path backing_file(const struct volume_order *o, const char *name);
 /* Returns the bytes that a new copy may have, or -1. */
 int64_t backing_room(const struct volume_order *o);
 int backing_create(const struct volume_order *o);
 /*
  * Provides the devices NUMBER.data and NUMBER.meta, which vanish at the exit unless DRBD has opened them. Returns
- * the size to attach, or -1.
+ * the size to attach, -1, or -VOLUME_EXIT_DAMAGED.
  */
 int64_t backing_open(const struct volume_order *o);
 int backing_flush(unsigned int number);
+/* Allocates the image, including any holes that discards have punched into it. */
+int backing_allocate(const struct volume_order *o);
 int backing_grow(const struct volume_order *o);
 /* Frees what a failed backing_grow() has allocated. Returns false if DRBD already uses some of that space. */
 bool backing_undo_growth(const struct volume_order *o);
 int backing_erase(const struct volume_order *o);
 
+/* ---- metadata.c ---- */
+
+/* Returns the size of the metadata for a copy of `bytes`. */
+uint64_t metadata_bytes(uint64_t bytes);
+bool metadata_is_valid(const uint8_t block[FS_BLOCK]);
+/* Returns the size with which DRBD can attach the copy, which is at most `wanted` for a new copy. */
+uint64_t metadata_copy_bytes(const uint8_t block[FS_BLOCK], uint64_t wanted);
+/* Makes DRBD compare only the blocks in which this image or the other new copy has data. */
+int metadata_seed(const struct volume_order *o, const char *meta);
+
+/* ---- evidence.c ---- */
+
+/* Returns -VOLUME_EXIT_DAMAGED if the attached copy is not the one that the record describes. */
+int evidence_check(const struct volume_order *o);
+int evidence_watch(const struct volume_order *o);
+
 /* ---- filesystem.c ---- */
 
+struct superblock {
+	uint64_t id, written_kib;
+	bool has_errors, is_aborted;
+};
+
+/* Returns false if the first block of `path` cannot be read. */
+bool filesystem_read(const char *path, struct superblock *out);
 /* Returns true if the file system on `path` was made for this volume. */
 bool filesystem_belongs(const char *path, uint64_t id);
 int filesystem_make(const char *path, uint64_t id, uint64_t bytes);
 /* Creates the directory that applications see, as a copy of `from` unless that is "". */
 int filesystem_fill(const char *device, const char *from);
 int filesystem_grow(const char *device, uint64_t bytes);
+/* Only an owner repairs the file system. Any other copy fails with -VOLUME_EXIT_DAMAGED. */
+int filesystem_try(const struct volume_order *o);
+/* Turns flushes on if the volume is mounted without them. */
+int filesystem_use_barriers(unsigned int number);
 
 /* ---- hook.c ---- */
 
 int hook_install(void);
 void hook_uninstall(void);
+bool system_is_stopping(void);
 /* Returns the exit status. */
 int hook_main(char **argv);
 

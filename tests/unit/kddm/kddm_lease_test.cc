@@ -471,8 +471,8 @@ struct Voters : testing::Test {
 		i.state = state;
 		snprintf(i.name, sizeof(i.name), "n%u", number);
 		snprintf(i.address, sizeof(i.address), "a%u", number);
-		kddm_object_free(kddm_set_insert(f.nodes, kddm_object_new(&i.number, sizeof(i.number), &i,
-									  sizeof(i))));
+		kddm_object_free(kddm_set_insert(f.nodes, kddm_object_new(f.nodes->type, &i.number,
+									  sizeof(i.number), &i, sizeof(i))));
 	}
 	void settle(unsigned max = 3)
 	{

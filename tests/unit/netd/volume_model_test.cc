@@ -18,13 +18,18 @@ extern "C" {
 }
 
 namespace {
-enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_OUTDATING };
+enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_PARTING };
+/* A mirror with a write cache acknowledges early. One copy can be destroyed while the other has every commit. */
+enum Disks { CACHED = 1, DESTRUCTIBLE = 2 };
 enum App : uint8_t { ABSENT, RUNS, FROZEN, RESTORED };
 enum Offer : uint8_t { NO_OFFER, PROPOSED, RECORDED };
+constexpr uint64_t SESSION = 3;
 enum Listening : uint8_t { DEAF, OLD_SECRET, NEW_SECRET };
 
 struct Record {
 	uint8_t phase, owner;
+	bool parted, blank_mirror;
+	bool reattached[2], damaged[2];
 };
 
 struct Node {
@@ -33,7 +38,7 @@ struct Node {
 	bool diverged; /* DRBD has begun a new data generation since the last resynchronization */
 	bool torn;     /* partly resynchronized */
 	uint8_t disk;
-	bool primary, held, isolated;
+	bool primary, held, isolated, tried, damaged;
 	Listening listening;
 	Offer offer;
 	App app;
@@ -44,7 +49,7 @@ struct Node {
 struct World {
 	Node node[2];
 	Record record;
-	bool linked;
+	bool linked, was_damaged;
 	uint8_t user; /* node number, or 0 */
 	uint8_t move, source;
 
@@ -54,13 +59,35 @@ struct World {
 	}
 };
 
+volume_copy copy_of(const Record &r, int k)
+{
+	return {.bytes = r.owner == k || !r.blank_mirror,
+		.node = k + 1u,
+		.generation = 1,
+		.reattached = r.reattached[k],
+		.report = {.failed = r.damaged[k] ? COPY_DAMAGED : COPY_WORKS}};
+}
+
 volume_value value_of(const World &w)
 {
-	volume_value v = {.bytes = 1, .session = RECORDED, .phase = w.record.phase, .copies = 2};
+	volume_value v = {.bytes = 1, .session = SESSION, .phase = w.record.phase, .copies = 2};
 
-	v.owner = {.bytes = 1, .node = w.record.owner + 1u};
-	v.mirror = {.bytes = 1, .node = 2u - w.record.owner};
+	if (w.record.parted)
+		v.session = VOLUME_SESSION_ENDS;
+	v.owner = copy_of(w.record, w.record.owner);
+	v.mirror = copy_of(w.record, !w.record.owner);
 	return v;
+}
+
+Record record_of(const volume_value &v)
+{
+	Record r = {v.phase, (uint8_t)(v.owner.node - 1), v.session == VOLUME_SESSION_ENDS, !v.mirror.bytes};
+
+	for (const volume_copy &copy : {v.owner, v.mirror}) {
+		r.reattached[copy.node - 1] = copy.reattached;
+		r.damaged[copy.node - 1] = copy.report.failed;
+	}
+	return r;
 }
 
 volume_facts facts_of(const World &w, int i)
@@ -68,9 +95,11 @@ volume_facts facts_of(const World &w, int i)
 	const Node &n = w.node[i], &peer = w.node[!i];
 	volume_facts f = {.self = i + 1u,
 			  .user = w.user,
-			  .offer = n.offer,
+			  .health = n.damaged ? HEALTH_DAMAGED : HEALTH_SOUND,
+			  .offer = n.offer == RECORDED ? SESSION : n.offer,
 			  .isolated = n.isolated,
 			  .mounted = n.app != ABSENT,
+			  .tried = n.primary && (n.tried || n.app != ABSENT),
 			  .other_up = true};
 
 	f.drbd = {.disk = (drbd_disk)n.disk,
@@ -91,7 +120,7 @@ volume_facts facts_of(const World &w, int i)
 
 class Explorer {
       public:
-	explicit Explorer(Defect defect) : defect(defect)
+	Explorer(Defect defect, int disks) : defect(defect), disks(disks)
 	{
 	}
 
@@ -152,6 +181,7 @@ class Explorer {
 	};
 
 	const Defect defect;
+	const int disks;
 	std::deque<State> states;
 	std::unordered_map<std::string_view, size_t> known;
 	size_t at = 0; /* the state that is being expanded ... */
@@ -199,6 +229,9 @@ class Explorer {
 		end_migration(w);
 		cut_link(w);
 		break_disk(w);
+		destroy_copy(w);
+		report_damage(w);
+		shut_down(w);
 		restart(w);
 	}
 
@@ -237,7 +270,7 @@ class Explorer {
 		n.has = local;
 		peer.has &= w.linked && peer.disk > DRBD_DISKLESS;
 		n.cached &= local;
-		peer.cached = peer.has && local;
+		peer.cached = peer.has && local && disks & CACHED;
 		add(w, "commits");
 		return true;
 	}
@@ -279,17 +312,20 @@ class Explorer {
 		w.node[i].cached &= defect == NO_FLUSH;
 	}
 
-	/* The attempt can also fail, which is the same as losing the link first. A power cut erases the mark. */
-	void outdate_mirror(World &w) const
+	/*
+	 * The attempt can also fail, which is the same as losing the link first. DRBD may take the consent from an earlier
+	 * request, and the mirror then knows nothing of it.
+	 */
+	void disconnect_with_consent(World w, bool is_fault)
 	{
 		Node &n = w.node[i], &peer = w.node[!i];
 
-		if (!w.linked || w.record.owner != i || !n.primary)
-			return;
-		if (defect != NO_OUTDATING)
-			peer.disk = std::min<uint8_t>(peer.disk, DRBD_OUTDATED);
 		n.diverged = true;
 		w.linked = false;
+		isolate(w);
+		add(w, "disconnects with a stale consent", true);
+		peer.disk = std::min<uint8_t>(peer.disk, DRBD_OUTDATED);
+		add(w, "disconnects with consent", is_fault);
 	}
 
 	static void promote(Node &n)
@@ -309,6 +345,7 @@ class Explorer {
 		n.diverged |= n.held && n.disk > DRBD_DISKLESS;
 		n.held = false;
 		n.primary = n.app != ABSENT;
+		n.tried = false;
 	}
 
 	const char *run(World &w, volume_step step) const
@@ -316,7 +353,17 @@ class Explorer {
 		Node &n = w.node[i];
 
 		switch (step) {
+		case VOLUME_CREATE:
+			n.damaged = w.record.blank_mirror = w.record.reattached[i] = n.diverged = false;
+			n.torn = true;
+			write_record(w, w.record, false);
+			return "creates its copy";
+		case VOLUME_TRY_MOUNT:
+			n.tried = true;
+			return "mounts for a test";
 		case VOLUME_ATTACH:
+			if (n.damaged)
+				return "fails to attach";
 			n.disk = n.torn			       ? DRBD_INCONSISTENT
 				 : defect == TRUSTS_REATTACHED ? DRBD_UP_TO_DATE
 							       : DRBD_CONSISTENT;
@@ -326,7 +373,6 @@ class Explorer {
 			n.isolated = false;
 			return "connects";
 		case VOLUME_ISOLATE:
-			outdate_mirror(w);
 			isolate(w);
 			return "isolates";
 		case VOLUME_SPLIT:
@@ -341,7 +387,7 @@ class Explorer {
 			n.diverged = true;
 			return "resumes";
 		case VOLUME_DEMOTE:
-			n.primary = false;
+			n.primary = n.tried = false;
 			return "demotes";
 		case VOLUME_EVICT:
 			evict(w);
@@ -363,12 +409,17 @@ class Explorer {
 
 		if (step == VOLUME_WAIT)
 			return;
+		if (w.linked && n.primary &&
+		    (defect == NO_PARTING
+			     ? step == VOLUME_PART
+			     : step == VOLUME_ISOLATE && w.record.owner == i && volume_may_consent(&v, &f)))
+			return disconnect_with_consent(w, is_fault);
 		if (step != VOLUME_ISOLATE)
 			n.offer = NO_OFFER;
 		if (step == VOLUME_PAIR) {
 			const volume_facts other = facts_of(w, !i);
 
-			if (peer.primary || volume_next_step(&v, &other) != VOLUME_WAIT)
+			if (peer.primary || peer.damaged || volume_next_step(&v, &other) != VOLUME_WAIT)
 				return;
 			n.offer = peer.offer = PROPOSED;
 			peer.listening = peer.listening ? OLD_SECRET : DEAF;
@@ -378,12 +429,14 @@ class Explorer {
 
 			return add(w, event, is_fault);
 		}
-		n.proposal = {v.phase, (uint8_t)(v.owner.node - 1)};
+		n.proposal = record_of(v);
 		n.pairs = step == VOLUME_PAIR;
 		add(w,
-		    n.pairs		     ? "proposes a session"
-		    : step == VOLUME_CONFIRM ? "proposes mirrored"
-					     : "proposes alone",
+		    n.pairs		      ? "proposes a session"
+		    : step == VOLUME_CONFIRM  ? "proposes mirrored"
+		    : step == VOLUME_GO_ALONE ? "proposes alone"
+		    : step == VOLUME_PART     ? "proposes to part"
+					      : "proposes a change",
 		    is_fault);
 	}
 
@@ -398,6 +451,14 @@ class Explorer {
 				n.pairs = false;
 			}
 		}
+	}
+
+	void give(World &w, volume_phase phase) const
+	{
+		volume_value v = value_of(w);
+
+		volume_give(&v, i + 1, phase, 0);
+		write_record(w, record_of(v), false);
 	}
 
 	void commit_proposal(World w)
@@ -447,7 +508,7 @@ class Explorer {
 		} else if (is_target && n.app == RESTORED && w.move != MOVE_FLIPPED &&
 			   (is_owner || volume_is_split(&v, &f))) {
 			if (!is_owner)
-				write_record(w, {VOLUME_HANDOVER, (uint8_t)i}, false);
+				give(w, VOLUME_HANDOVER);
 			w.move = MOVE_FLIPPED;
 			w.user = f.self;
 			add(w, "switches over");
@@ -473,7 +534,7 @@ class Explorer {
 			return add(w, "inherits the application from a dead source", true);
 		}
 		if (returns && volume_may_return(&v, &f))
-			write_record(w, {VOLUME_ALONE, (uint8_t)i}, false);
+			give(w, VOLUME_ALONE);
 		else if (returns)
 			n.app = ABSENT;
 		n.app = n.app == FROZEN ? RUNS : n.app;
@@ -505,39 +566,103 @@ class Explorer {
 		add(w, "has a disk error", true);
 	}
 
+	/* The mirror's cache is not flushed in time, because its node can lose power at the same instant. */
+	void destroy_copy(World w)
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (!(disks & DESTRUCTIBLE) || w.was_damaged || !is_healthy(w) || n.proposal.phase || w.move)
+			return;
+		w.was_damaged = n.damaged = peer.diverged = true;
+		n.has = n.cached = false;
+		n.disk = DRBD_DISKLESS;
+		add(w, "has its copy destroyed", true);
+	}
+
+	void report_damage(World w)
+	{
+		if (!w.node[i].damaged || w.record.damaged[i] ||
+		    (w.record.owner != i && w.record.blank_mirror))
+			return;
+		w.record.damaged[i] = true;
+		write_record(w, w.record, false);
+		add(w, "reports its damage");
+	}
+
+	/* A mirror leaves with the owner's consent. The application is killed before held writes are completed. */
+	void shut_down(World w)
+	{
+		Node &n = w.node[i], &peer = w.node[!i];
+
+		if (w.linked && peer.primary && peer.disk == DRBD_UP_TO_DATE) {
+			peer.diverged = true;
+			w.linked = false;
+		}
+		n.diverged |= n.held && n.disk > DRBD_DISKLESS;
+		n.cached = false;
+		lose_power(w, "shuts down");
+	}
+
 	void restart(World w)
 	{
 		Node &n = w.node[i];
 
 		n.offer = NO_OFFER;
 		n.isolated = false;
+		n.tried = false;
 		add(w, "restarts netd", true);
+		lose_power(w, "loses power");
+	}
+
+	void lose_power(World w, const char *event)
+	{
+		Node &n = w.node[i];
+
 		unlink(w);
 		n = {.has = n.has && !n.cached,
 		     .diverged = n.diverged,
 		     .torn = n.torn,
+		     .damaged = n.damaged,
 		     .proposal = n.proposal,
 		     .pairs = n.pairs};
-		add(w, "loses power", true);
+		add(w, event, true);
 	}
 };
 
 TEST(VolumeModel, LosesNoCommitAndAlwaysRecovers)
 {
-	Explorer model(NONE);
+	for (int disks : {DESTRUCTIBLE, CACHED}) {
+		Explorer model(NONE, disks);
 
-	ASSERT_EQ(model.explore(), "");
-	EXPECT_EQ(model.find_stuck(), "");
-	for (const char *event :
-	     {"splits", "switches over", "rolls back", "takes the application back", "evicts", "demotes"})
-		EXPECT_TRUE(model.has_seen(event)) << event;
-	printf("%zu states\n", model.size());
+		ASSERT_EQ(model.explore(), "");
+		EXPECT_EQ(model.find_stuck(), "");
+		for (const char *event :
+		     {"splits", "switches over", "rolls back", "takes the application back", "evicts",
+		      "demotes", "proposes to part", "disconnects with a stale consent"})
+			EXPECT_TRUE(model.has_seen(event)) << event;
+		EXPECT_EQ(model.has_seen("creates its copy"), disks == DESTRUCTIBLE);
+		printf("%zu states\n", model.size());
+	}
 }
 
 TEST(VolumeModel, NeedsEverySafeguard)
 {
-	for (Defect defect :
-	     {NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_OUTDATING})
-		EXPECT_NE(Explorer(defect).explore(), "") << "defect " << defect;
+	for (Defect defect : {NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES})
+		EXPECT_NE(Explorer(defect, CACHED).explore(), "") << "defect " << defect;
+}
+
+TEST(VolumeModel, NeedsSynchronousCopies)
+{
+	const std::string events = Explorer(NONE, CACHED | DESTRUCTIBLE).explore();
+
+	EXPECT_NE(events.find("has its copy destroyed"), std::string::npos) << events;
+	EXPECT_NE(events.find("loses power"), std::string::npos) << events;
+}
+
+TEST(VolumeModel, NeedsPartingBeforeConsent)
+{
+	const std::string events = Explorer(NO_PARTING, 0).explore();
+
+	EXPECT_NE(events.find("stale consent"), std::string::npos) << events;
 }
 } // namespace

@@ -13,7 +13,8 @@ explain_failure()
 	tail -n 3 "$TMP"/*
 	for node in n1 n2 n3; do
 		echo "---- DRBD on $node:"
-		timeout 30 "$CLUSTER" exec $node -- sh -c 'netctl volumes; netctl services; cat /proc/drbd; dmesg | tail -n 40' </dev/null
+		timeout 30 "$CLUSTER" exec $node -- sh -c 'netctl volumes; netctl services; cat /proc/drbd; dmesg | tail -n 40
+			journalctl -u netd -o short-monotonic | grep volume | tail -n 30' </dev/null
 	done
 }
 
@@ -41,6 +42,10 @@ owner() { volume "$1" .owner; }
 mirror() { volume "$1" '.copies[1].node'; }
 third() { volume "$1" '(["n1", "n2", "n3"] - [.copies[].node])[0]'; }
 image() { volume "$1" '.copies[0].path'; }
+roles() { wait_healthy "${1:-db}"; owner=$(owner "${1:-db}") mirror=$(mirror "${1:-db}") ASK=$(third "${1:-db}"); }
+reports() { get "$ASK" status '.[0].problems[].problem' | has "$1"; }
+# logged NODE REGEX: searches the node's netd log since its last boot.
+logged() { on "$1" journalctl -u netd -o cat | has -E "$2"; }
 power_on() { BOOT=0 cluster start "$1"; }
 all_up() { wait_for "all nodes" 40 slowly same_value "$1" nodes 'all(.state == "up" and .serving)' true; }
 
@@ -110,4 +115,29 @@ await_file()
 {
 	on "$1" nice -n -20 bash -c 'exec 3<> <(:)
 		until [[ -e $0 && (-z $1 || $(<"$0") =~ $1) ]]; do ((SECONDS < 30)) || exit 1; read -rt 0.03 <&3; done; :' "$2" "${3-}"
+}
+
+# A frozen file system completes no write, and reports no error. This one also has the cluster's log.
+hang_disk() { on "$1" fsfreeze -f /var/lib/netssi-volumes; }
+thaw_disk() { on "$1" fsfreeze -u /var/lib/netssi-volumes; }
+
+# These save the disk of a running guest, and put it back after a power cut.
+snapshot_disk() { cluster stop "$1"; cp --sparse=always "$VMDIR/$1/disk" "$VMDIR/$1.snapshot"; cluster cont "$1"; }
+restore_disk() { mv "$VMDIR/$1.snapshot" "$VMDIR/$1/disk"; }
+
+# large_disk NODE: mounts a sparse file system of 200 GB for the images. Call it again after a power cut.
+large_disk()
+{
+	on "$1" sh -ec '[ -e $0 ] || { truncate -s 200G $0; mkfs.ext4 -q -T largefile4 -J size=16 -E nodiscard,assume_storage_prezeroed=1 $0; }
+		mount "$(losetup -f --show --direct-io=on $0)" /var/lib/netssi-volumes' /etc/netssi/large
+}
+
+# reported_within MILLISECONDS: fails if a `status` that began later than that still has no problem.
+reported_within()
+{
+	local limit=$(($(now_ms) + $1)) began
+	while began=$(now_ms) && [ "$(get "$ASK" status '.[0].problems | length')" = 0 ]; do
+		[ "$began" -le $limit ] || fail "the cluster is still healthy $1 ms after the fault"
+		sleep 0.5
+	done
 }

@@ -5,9 +5,6 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 
-roles() { wait_healthy db; owner=$(owner db) mirror=$(mirror db) ASK=$(third db); }
-reports() { get "$ASK" status '.[0].problems[].problem' | has "$1"; }
-
 volumes_up 6000
 on n1 netctl volume create db --size 48M --nodes n1,n2
 add_sqlite db

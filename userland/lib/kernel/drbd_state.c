@@ -19,7 +19,7 @@ static enum drbd_disk disk_of(const char *word)
 	return strcmp(word, "Failed") ? DRBD_INCONSISTENT : DRBD_DISKLESS;
 }
 
-/* The peer's role is known only after the handshake. An operator's online verification changes no data. */
+/* The peer's role is known only after the handshake. An online verification changes no data. */
 static enum drbd_link link_of(const char *word, const char *peer_role)
 {
 	if (!strcmp(word, "StandAlone"))
@@ -42,7 +42,8 @@ static struct drbd_state state_of(const char *text)
 				   .link = link_of(link, peer_role),
 				   .primary = !strcmp(role, "Primary"),
 				   .peer_primary = !strcmp(peer_role, "Primary"),
-				   .held = io == 's'};
+				   .held = io == 's',
+				   .compares = !strncmp(link, "Verify", 6)};
 }
 
 void drbd_state_parse(FILE *f, unsigned int first, unsigned int n, struct drbd_state *states)
@@ -60,6 +61,7 @@ void drbd_state_parse(FILE *f, unsigned int first, unsigned int n, struct drbd_s
 				*state = state_of(rest + 5);
 		} else if (state && (rest = strstr(line, " oos:"))) {
 			state->unsynced_bytes = strtoull(rest + 5, NULL, 10) << 10;
+			state->flush_failed = strstr(line, " wo:d");
 		}
 	}
 }

@@ -24,7 +24,9 @@ struct drbd_state {
 	enum drbd_disk disk, peer_disk;
 	enum drbd_link link;
 	bool primary, peer_primary;
-	bool held; /* I/O is suspended */
+	bool held;	   /* I/O is suspended */
+	bool compares;	   /* an online verification is running */
+	bool flush_failed; /* DRBD never flushes this disk again, but still calls it up to date */
 	uint64_t unsynced_bytes;
 };
 

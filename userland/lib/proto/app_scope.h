@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define APP_SLICE	 "ssi.slice" /* below the cgroup root; contains the scopes */
 #define APP_SCOPE_PREFIX "ssi-"
 #define APP_SCOPE_SUFFIX ".scope"
 

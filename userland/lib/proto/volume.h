@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The interface between netd and ssi-volume, which carries out the steps that may block on a disk. ssi-volume
- * reads one order from standard input. It prints the reason for a failure, or the result of a probe.
+ * reads one order from standard input. It prints the reason for a failure, the result of a probe, or that it has
+ * repaired the file system.
  */
 #ifndef SSI_PROTO_VOLUME_H
 #define SSI_PROTO_VOLUME_H
@@ -17,6 +18,8 @@
 #define VOLUME_MOUNT	 VOLUME_RUN_DIR "/mount" /* used only in private mount namespaces */
 /* After a growth, ext4 would otherwise zero unused inode tables, which punches holes into the images. */
 #define VOLUME_MOUNT_OPTIONS "noinit_itable"
+/* SQLite commits by removing its journal, and by default does not sync the directory afterwards. */
+#define VOLUME_MOUNT_FLAGS (MS_NODEV | MS_NOSUID | MS_DIRSYNC)
 /* Applications see only this directory of the file system, because many programs reject lost+found. */
 #define VOLUME_CONTENT "data"
 
@@ -34,6 +37,10 @@
 
 #define VOLUME_EXIT_DISK    3 /* the exit status if the copy cannot be flushed */
 #define VOLUME_EXIT_UNGROWN 4 /* the exit status if a growth has failed and the copy has its former size */
+#define VOLUME_EXIT_DAMAGED 5 /* the exit status if the copy does not have the volume's content */
+
+#define VOLUME_VERIFY_CHUNK_BYTES (4ULL << 30)
+#define VOLUME_REASON_SIZE	  221
 
 enum volume_step {
 	VOLUME_WAIT,
@@ -51,12 +58,18 @@ enum volume_step {
 	VOLUME_EVICT, /* disconnect, resume and demote; the application must never run again */
 	VOLUME_DETACH,
 	VOLUME_ERASE,
+	VOLUME_TRY_MOUNT, /* prove that the file system can be used; an owner first repairs recorded errors */
+	VOLUME_COMPARE,	  /* begin to compare the next chunk of the two copies */
+	VOLUME_WATCH, /* keep NUMBER.evidence up to date; this runs beside the other steps, until netd exits */
 	/* netd carries out these steps, which change the record. */
 	VOLUME_GO_ALONE, /* this copy becomes the only current one */
 	VOLUME_PAIR,	 /* agree on a new session */
 	VOLUME_CONFIRM,	 /* the mirror has caught up */
 	VOLUME_REPLACE,	 /* choose another node for the mirror, or none */
 	VOLUME_RECREATE, /* let the mirror forget its history */
+	VOLUME_ANNOUNCE, /* record that this copy is about to be attached again */
+	VOLUME_PART,	 /* the mirror stops being current, so that the owner may disconnect without a hold */
+	VOLUME_ADVANCE,	 /* record the result of a comparison */
 };
 
 union volume_address {
@@ -83,6 +96,27 @@ struct volume_order {
 	char secret[VOLUME_SECRET_SIZE];
 	uint64_t bytes_before; /* the size of this copy in the record */
 	uint64_t version;      /* of the record */
+	uint64_t position;     /* at which a comparison begins */
+	uint32_t generation;   /* of this copy in the record; 0 accepts any */
+	uint32_t parent;       /* netd's PID */
+	bool consents;	       /* a disconnect may use the other node's consent */
+	bool seeded;	       /* DRBD compares new copies only where either has data */
+	bool barriers;	       /* a copy has a volatile write cache */
+	bool sha256;	       /* the other node uses this checksum too */
+	bool limits_rate;      /* of a comparison */
+};
+
+/* What the watcher has last found out about an attached copy. */
+struct volume_evidence {
+	uint64_t devices[2]; /* the dev_t of the data and of the metadata */
+	uint32_t generation; /* is stored with the copy, and rises while the copy is written */
+	bool synchronous;    /* every completed write is durable */
+	bool flush_failed;   /* the watcher's flush has consumed an error that DRBD will not see */
+	bool unlinked;	     /* a file was deleted or replaced, so the copy ends when it is detached */
+	bool mounted;	     /* when the next two fields were read */
+	bool has_errors;     /* ext4 has recorded an error */
+	bool is_aborted;     /* that has happened since the last mount, so ext4 refuses writes */
+	char damage[VOLUME_REASON_SIZE];
 };
 
 struct volume_path {
@@ -98,7 +132,9 @@ struct volume_path {
  *   NUMBER.ends     the addresses of the last session
  *   NUMBER.user     a symlink to the name of the application that was last allowed to mount the volume
  *   NUMBER.ungrown  a symlink to the version of the record whose growth has failed
+ *   NUMBER.evidence a struct volume_evidence; the watcher holds a lock on NUMBER.watch
  *   NAME.device     a symlink to the DRBD device
+ *   NAME.options    a symlink to the mount options
  */
 static inline struct volume_path volume_run_file(unsigned int number, const char *suffix)
 {
@@ -108,12 +144,17 @@ static inline struct volume_path volume_run_file(unsigned int number, const char
 	return p;
 }
 
-static inline struct volume_path volume_device_link(const char *name)
+static inline struct volume_path volume_link(const char *name, const char *suffix)
 {
 	struct volume_path p;
 
-	snprintf(p.path, sizeof(p.path), VOLUME_RUN_DIR "/%.63s.device", name);
+	snprintf(p.path, sizeof(p.path), VOLUME_RUN_DIR "/%.63s.%s", name, suffix);
 	return p;
+}
+
+static inline struct volume_path volume_device_link(const char *name)
+{
+	return volume_link(name, "device");
 }
 
 #endif

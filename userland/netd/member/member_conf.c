@@ -74,6 +74,8 @@ static const struct member_setting settings[] = {
 	 switch_words},
 	{"volume_repair_ms", 0, 2000000000, 1800000, false,
 	 "time after which an unusable mirror of a volume is replaced on another node; 0: never", NULL},
+	{"volume_verify_ms", 0, 2000000000, 604800000, false,
+	 "time between the comparisons of a volume's two copies; 0: never", NULL},
 	{"share_forget_ms", 1000, 3600000, 120000, false,
 	 "time after which a backend stops socket lookups for hash buckets where it has no "
 	 "connections",

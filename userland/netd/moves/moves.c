@@ -21,7 +21,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/port_ring.h"
-#include "userland/netd/sets/volume_table.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define PROGRESS_MS	1000
 #define REMOVAL_MS	2000
@@ -43,7 +43,8 @@ static json_t *step_event(struct netd *n, const char *app, const struct move_val
 	char round[16];
 
 	if (m->step == MOVE_PREPARED && v && (v->mirror.node != m->dst || v->phase != VOLUME_MIRRORED))
-		return json_pack("{ss ss}", "what", "move", "step", "volume");
+		return json_pack("{ss ss so*}", "what", "move", "step", "volume", "notice",
+				 volumes_replacement_notice(n, app, m->dst));
 	if (m->step != MOVE_PREPARED || !m->round)
 		return json_pack("{ss ss}", "what", "move", "step", move_step_name(m->step));
 	snprintf(round, sizeof(round), "round %u", m->round);

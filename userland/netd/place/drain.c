@@ -22,6 +22,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define BUSY_RETRY_MS 100   /* retry interval during another migration or a checkpoint */
 #define SAMPLE_MS     10000 /* how long a sample is used; migrations since then are accounted for */
@@ -164,8 +165,11 @@ static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
 		ctl_event(d->request,
-			  json_pack("{s:s s:s s:s s:i}", "what", what, "app", d->app, "to",
-				    member_name(d->netd->member, d->target), "left", drain_left(d)));
+			  json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
+				    member_name(d->netd->member, d->target), "left", drain_left(d), "notice",
+				    strcmp(what, "moving")
+					    ? NULL
+					    : volumes_replacement_notice(d->netd, d->app, d->target)));
 }
 
 /* Record a refusal. If no other target remains, report this one as the reason. */

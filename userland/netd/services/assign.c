@@ -66,15 +66,26 @@ static bool suits_volume(struct netd *n, const struct service_value *service, co
 }
 
 /* The mirror's node takes the volume over if the service starts there. */
-static uint32_t volume_node(struct netd *n, const struct service_value *service, const char *volume)
+static uint32_t volume_node(struct netd *n, const struct service_value *service, const char *name,
+			    const char *volume)
 {
 	const struct volume_value *v = volume_of(volume_find(&n->sets, volume));
+	const struct kddm_object *obj = instance_find(&n->sets, name, 0);
+	const struct instance_value *instance = obj ? obj->value : NULL;
+	const uint64_t failed_on = instance && instance->serial == service->serial ? instance->failed_on : 0;
 
 	if (!v)
 		return 0; /* the start reports the missing volume */
-	return !suits_volume(n, service, v, v->owner.node) && suits_volume(n, service, v, v->mirror.node)
-		       ? v->mirror.node
-		       : v->owner.node;
+	if (!suits_volume(n, service, v, v->mirror.node))
+		return v->owner.node;
+	if (!suits_volume(n, service, v, v->owner.node))
+		return v->mirror.node;
+	if (v->phase != VOLUME_MIRRORED)
+		return v->owner.node;
+	/* An instance that was assigned to the mirror's node stays there until that node has become the owner. */
+	if (obj && obj->owner)
+		return obj->owner == v->mirror.node ? v->mirror.node : v->owner.node;
+	return failed_on & instance_node_bit(v->owner.node) ? v->mirror.node : v->owner.node;
 }
 
 uint32_t assign_data_node(struct netd *n, const struct kddm_object *service)
@@ -89,7 +100,7 @@ uint32_t assign_data_node(struct netd *n, const struct kddm_object *service)
 		return 0;
 	service_name(service, name);
 	v = kept_rules(n, service, name);
-	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, field_text(definition, "volume"))
+	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"))
 					: assign_recorded_node(n, name, definition);
 	return node ?: v.first_node;
 }

@@ -70,7 +70,8 @@ struct kddm_object {
 struct kddm_type {
 	uint16_t id; /* used on the wire; never reuse an ID */
 	const char *name;
-	size_t key_len;		  /* fixed key length, or 0 for variable */
+	size_t key_len;	   /* fixed key length, or 0 for variable */
+	size_t value_room; /* a shorter value is followed by zeros up to this size, so that records can grow */
 	enum feature_level level; /* what a node needs to store the set, or 0; see member/member_level.h */
 	/*
 	 * Called on every node when the entry that declares `node` dead is applied: for each object that

@@ -126,17 +126,18 @@ void kddm_set_free(struct kddm_set *set)
 	free(set);
 }
 
-struct kddm_object *kddm_object_new(const void *key, size_t key_len, const void *value, size_t value_len)
+struct kddm_object *kddm_object_new(const struct kddm_type *type, const void *key, size_t key_len,
+				    const void *value, size_t value_len)
 {
-	struct stored *o = must(malloc(sizeof(*o) + value_len + key_len));
+	const size_t room = type->value_room > value_len ? type->value_room : value_len;
+	struct stored *o = must(calloc(1, sizeof(*o) + room + key_len));
 
-	memset(o, 0, sizeof(*o));
 	if (value_len)
 		memcpy(o->data, value, value_len);
-	memcpy(o->data + value_len, key, key_len);
+	memcpy(o->data + room, key, key_len);
 	o->obj.value = o->data;
 	o->obj.value_len = value_len;
-	o->obj.key = o->data + value_len;
+	o->obj.key = o->data + room;
 	o->obj.key_len = key_len;
 	return &o->obj;
 }

@@ -34,7 +34,8 @@ void kddm_set_clear(struct kddm_set *set);
  * Allocate an object that is not in a set yet; the data is copied. Aborts when out of memory, because a
  * replica that skipped an entry would be inconsistent.
  */
-struct kddm_object *kddm_object_new(const void *key, size_t key_len, const void *value, size_t value_len);
+struct kddm_object *kddm_object_new(const struct kddm_type *type, const void *key, size_t key_len,
+				    const void *value, size_t value_len);
 void kddm_object_free(struct kddm_object *obj);
 
 /* Insert `obj`. Returns the object that it replaced, which the caller then owns, or NULL. */

@@ -180,7 +180,7 @@ static int read_object(struct reader *r, struct kddm_set *set, bool store)
 		return -EPROTO;
 	if (set->type->key_len && set->type->key_len != o->key_len)
 		return -EPROTO;
-	obj = kddm_object_new(data, o->key_len, data + o->key_len, o->value_len);
+	obj = kddm_object_new(set->type, data, o->key_len, data + o->key_len, o->value_len);
 	if (!store) { /* validate the copy, in which the value is aligned */
 		valid = is_valid(set, obj);
 		kddm_object_free(obj);

@@ -104,7 +104,10 @@ bool service_of_volume(const struct objects *sets, const char *volume, char name
 
 	kddm_for_each(sets->services, obj)
 	{
-		json_auto_t *definition = service_is_definition(obj) ? service_definition(obj) : NULL;
+		/* The search for the text avoids parsing every definition. */
+		const bool is_likely = service_is_definition(obj) &&
+				       memmem(obj->value, obj->value_len, volume, strlen(volume));
+		json_auto_t *definition = is_likely ? service_definition(obj) : NULL;
 
 		if (field_equals(definition, "volume", volume)) {
 			service_name(obj, name);

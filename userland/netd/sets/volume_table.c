@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "volume_table.h"
 
+#include <stddef.h>
 #include <string.h>
 
 #define IS_TERMINATED(text) memchr(text, 0, sizeof(text))
@@ -12,11 +13,12 @@ static bool copy_valid(const struct volume_copy *c)
 
 static bool volume_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
+	const size_t size_0_3 = offsetof(struct volume_value, verification);
 	struct volume_value v;
 
-	if (!key_len || key_len >= VOLUME_NAME_SIZE || memchr(key, '/', key_len) || value_len < sizeof(v))
+	if (!key_len || key_len >= VOLUME_NAME_SIZE || memchr(key, '/', key_len) || value_len < size_0_3)
 		return false;
-	memcpy(&v, value, sizeof(v));
+	memcpy(&v, value, size_0_3);
 	return v.id && v.bytes && v.number - VOLUME_FIRST < VOLUMES_MAX && v.phase >= VOLUME_ALONE &&
 	       v.phase <= VOLUME_DELETING && copy_valid(&v.owner) && copy_valid(&v.mirror) &&
 	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from);
@@ -25,6 +27,7 @@ static bool volume_valid(const void *key, size_t key_len, const void *value, siz
 const struct kddm_type volumes_type = {
 	.id = OBJECT_VOLUMES,
 	.name = "volumes",
+	.value_room = sizeof(struct volume_value),
 	.valid = volume_valid,
 	.level = LEVEL_0_3,
 };

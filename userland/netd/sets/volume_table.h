@@ -19,21 +19,44 @@ enum volume_phase {
 	VOLUME_DELETING,
 };
 
+/* Release 0.3 takes every fault for COPY_FAILED. */
+enum volume_fault {
+	COPY_WORKS,
+	COPY_FAILED, /* the disk has reported an error, or the copy cannot be attached or mounted */
+	COPY_HANGS,  /* the disk has completed no request for a lease */
+	COPY_DAMAGED, /* the copy lacks the recorded content; this stays until the copy is created again or chosen */
+};
+
 /* What a node has last reported about its copy. */
 struct volume_report {
-	uint8_t failed;		/* the copy cannot be used */
+	uint8_t failed;		/* enum volume_fault */
 	uint8_t synced_percent; /* owner, in VOLUME_SYNCING */
 	uint8_t used_percent;	/* owner: of the blocks or the inodes, whichever is higher */
-	char error[221];
+	char error[VOLUME_REASON_SIZE];
 };
 
 struct volume_copy {
 	uint64_t bytes; /* 0 until the node has created the copy */
 	uint32_t node;	/* 0: there is no such copy */
-	uint32_t pad;
+	uint32_t generation : 30; /* the copy has stored this number, so it is a restored snapshot if it has a lower one */
+	uint32_t reattached : 1; /* since the last session; a recent snapshot would still have its generation */
+	uint32_t synchronous : 1; /* every completed write is durable */
 	char device[VOLUME_DEVICE_SIZE];
 	struct volume_report report;
 };
+
+enum volume_verify_cause { VERIFY_NONE, VERIFY_SCHEDULED, VERIFY_REATTACHED, VERIFY_REQUESTED };
+
+struct volume_verification {
+	uint64_t position, differing_bytes; /* so far */
+	uint64_t ended_ms;	 /* Unix time of the last result, or else of the volume's creation */
+	uint64_t repaired_bytes; /* the last result */
+	uint32_t results;	 /* the number of completed verifications */
+	uint32_t cause;		 /* enum volume_verify_cause */
+};
+
+/* Follows VOLUME_PART. The ID of a real session is odd. */
+#define VOLUME_SESSION_ENDS 2
 
 struct volume_value {
 	uint64_t id; /* random, so that a later volume with this name never uses an old copy */
@@ -46,12 +69,15 @@ struct volume_value {
 	uint8_t phase;	/* enum volume_phase */
 	uint8_t copies; /* wanted: 1 or 2 */
 	uint8_t yields; /* `netctl volume move` takes the owner's copy away */
-	uint8_t pad;
+	uint8_t seeded; /* the copies have never connected, and know which of their blocks have data */
 	struct volume_copy owner, mirror;
 	struct volume_copy next;	    /* is to replace the mirror */
 	uint16_t former[VOLUME_FORMER_MAX]; /* nodes that have yet to erase a copy */
 	char app[APP_NAME_MAX];
 	char from[VOLUME_FROM_SIZE];
+	/* Release 0.3 drops the following fields whenever it writes the record. They then read as 0. */
+	struct volume_verification verification;
+	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
 };
 
 extern const struct kddm_type volumes_type;

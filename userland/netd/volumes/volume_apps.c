@@ -6,8 +6,7 @@
 #include "userland/netd/apps/app_cgroup.h"
 #include "volumes_int.h"
 
-#define MEASURE_MS  10000
-#define SEE_VOLUMES "see `netctl volumes`"
+#define MEASURE_MS 10000
 
 struct waiter {
 	struct waiter *next;
@@ -109,10 +108,15 @@ static void on_claimed(void *arg, const struct kddm_result *result)
 	volumes_wake(0);
 }
 
+/* The previous application may have left errors in the file system since the watcher's last check. */
 static void claim(struct waiter *w, const struct kddm_object *obj, const struct app_value *app)
 {
 	struct volume_value v = *volume_of(obj);
+	struct volume_facts f;
+	struct volume_local *l = volume_local(&v, &f);
 
+	if (l && f.drbd.primary && l->activity != VOLUME_RUNS)
+		volume_watch_stop(l);
 	strncpy(v.app, w->app, sizeof(v.app));
 	v.app_since_ms = app->since_ms;
 	if (v.yields) /* the application takes precedence over `netctl volume move` */
@@ -122,13 +126,32 @@ static void claim(struct waiter *w, const struct kddm_object *obj, const struct 
 	volume_submit(w->netd, obj, &v, on_claimed, w);
 }
 
-/* A later netd must know which application to kill before it completes held writes. */
-static bool note_user(const struct volume_local *l, const char *app)
+static bool set_link(const char *target, struct volume_path link)
 {
-	const struct volume_path link = volume_run_file(l->number, "user");
-
 	unlink(link.path);
-	return symlink(app, link.path) == 0;
+	return symlink(target, link.path) == 0;
+}
+
+/*
+ * A later netd must know which application to kill before it completes held writes. DRBD 8.4 never completes a flush that
+ * is in progress when it begins to hold writes, and ext4 sends no flushes without barriers.
+ */
+static bool allow_mount(const struct volume_local *l, const struct volume_value *v, const char *app)
+{
+	const bool barriers = volume_needs_barriers(v) || !l->watch.evidence.synchronous;
+
+	return set_link(barriers ? VOLUME_MOUNT_OPTIONS : VOLUME_MOUNT_OPTIONS ",nobarrier",
+			volume_link(l->name, "options")) &&
+	       set_link(app, volume_run_file(l->number, "user"));
+}
+
+/* The record must have the copy's evidence, from which the mount options follow. */
+static bool is_checked(const struct volume_local *l, const struct volume_value *v,
+		       const struct volume_facts *f)
+{
+	return l->watch.is_fresh && !l->watch.evidence.mounted && !f->has_errors &&
+	       v->owner.synchronous == l->watch.evidence.synchronous &&
+	       (f->tried || v->phase != VOLUME_ALONE);
 }
 
 static bool is_ready(const struct waiter *w, const struct volume_value *v)
@@ -142,13 +165,13 @@ static bool is_ready(const struct waiter *w, const struct volume_value *v)
 	switch (w->need) {
 	case VOLUME_TO_START:
 		return volume_is_writable(v, &f) && v->phase != VOLUME_HANDOVER && !f.mounted &&
-		       note_user(l, w->app);
+		       is_checked(l, v, &f) && allow_mount(l, v, w->app);
 	case VOLUME_TO_LEAVE:
 		return v->phase == VOLUME_MIRRORED && v->mirror.node == f.target &&
-		       f.drbd.link == DRBD_CONNECTED;
+		       f.drbd.link == DRBD_CONNECTED && !f.drbd.unsynced_bytes;
 	case VOLUME_TO_RESTORE:
 		l->arrival = volume_move(w->netd, v, &m) ? m.id : 0;
-		return (volume_is_split(v, &f) || volume_is_writable(v, &f)) && note_user(l, w->app);
+		return (volume_is_split(v, &f) || volume_is_writable(v, &f)) && allow_mount(l, v, w->app);
 	default:
 		return v->owner.node == f.self;
 	}
@@ -272,7 +295,7 @@ int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app)
 }
 
 /* A supervisor that discards frozen processes also keeps their sockets silent, so it is not disturbed. */
-void volume_kill_user(struct volume_local *l, const struct volume_facts *f)
+void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why)
 {
 	const struct volume_value *v = volume_of(volume_record(l));
 	char app[APP_NAME_MAX] = "";
@@ -283,8 +306,7 @@ void volume_kill_user(struct volume_local *l, const struct volume_facts *f)
 	if (volume_move(l->netd, v, &m) && !strcmp(v->app, app) && !volume_app_runs(l->netd, app) &&
 	    f->self == (m.step == MOVE_FLIPPED ? m.src : m.dst))
 		return;
-	log_warn("terminating application %s: this node no longer has the current copy of volume %s", app,
-		 l->name);
+	log_warn("terminating application %s: volume %s: %s", app, l->name, why);
 	app_cgroup_kill(app);
 }
 

@@ -6,16 +6,12 @@
 #include <sys/param.h>
 
 #include "userland/netd/apps/apps_rules.h"
-#include "userland/netd/apps/ask.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/service_table.h"
 #include "volumes_int.h"
 
-#define REVERT_OP   "volume-revert"
-#define TRIES_MAX   20
-#define SEE_VOLUMES "see `netctl volumes`"
+#define TRIES_MAX 20
 
 struct command;
 /* Changes `v`, which is zeroed for a new volume. Returns an answer_error() or NULL. */
@@ -29,6 +25,7 @@ struct command {
 	edit_fn *edit;
 	json_t *survey;	    /* `create` without --nodes: the answers of all nodes */
 	uint32_t probed[2]; /* the nodes that have been asked for room */
+	json_t *notice;	    /* the change gives up the mirror */
 	unsigned int tries;
 };
 
@@ -102,8 +99,8 @@ static json_t *choose_nodes(struct command *c, struct volume_value *v)
 
 	v->owner.node = *v->from || (fits_here && !member_drained(n->member, self))
 				? self
-				: volume_best_node(n, v, c->survey);
-	v->mirror.node = v->copies > 1 ? volume_best_node(n, v, c->survey) : 0;
+				: volume_best_node(n, c->name, v, c->survey);
+	v->mirror.node = v->copies > 1 ? volume_best_node(n, c->name, v, c->survey) : 0;
 	if (v->owner.node && (v->mirror.node || v->copies == 1))
 		return NULL;
 	json_object_foreach(c->survey, node, answer)
@@ -159,6 +156,7 @@ static json_t *edit_create(struct command *c, struct volume_value *v)
 				     .generation = volume_generation(c->netd),
 				     .number = free_number(c->netd),
 				     .phase = VOLUME_ALONE,
+				     .verification.ended_ms = (uint64_t)realtime_ms(),
 				     .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
 	json_t *error = read_size(c, &fresh.bytes);
 
@@ -173,11 +171,20 @@ static json_t *edit_create(struct command *c, struct volume_value *v)
 		return answer_error("delete a volume first", "the cluster already has %d volumes",
 				    VOLUMES_MAX);
 	*v = fresh;
-	return json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
+	error = json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
+	v->seeded = !*v->owner.device && !volume_node_is_0_3(c->netd, v->owner.node);
+	return error;
 }
 
-/* ---- grow, move and del ---- */
+/* ---- grow, move, verify and del ---- */
 
+static void announce(struct command *c, const struct volume_value *v, uint64_t compared_bytes)
+{
+	if (!c->notice && v->phase == VOLUME_MIRRORED)
+		c->notice = volume_exposure_notice(compared_bytes);
+}
+
+/* ext4 writes the new inode tables, which take 1/64 of the added space. */
 static json_t *edit_grow(struct command *c, struct volume_value *v)
 {
 	const uint64_t before = v->bytes;
@@ -188,6 +195,8 @@ static json_t *edit_grow(struct command *c, struct volume_value *v)
 				    "it has %llu MiB and cannot shrink", (unsigned long long)before >> 20);
 	if (!error && v->bytes > before && (!v->owner.bytes || !volume_copy_usable(c->netd, &v->owner)))
 		return answer_error(SEE_VOLUMES, "its current copy is not available");
+	if (!error && v->bytes > before)
+		announce(c, v, (v->bytes - before) / (*v->owner.device || *v->mirror.device ? 1 : 64));
 	return error;
 }
 
@@ -205,6 +214,10 @@ static json_t *edit_move(struct command *c, struct volume_value *v)
 	if (volume_copy_on(v, v->next.node))
 		return answer_error(SEE_VOLUMES, "it already has a copy on %s",
 				    member_name(n->member, v->next.node));
+	if (volume_node_verdict(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
+		return answer_error("choose another node, or change that option first",
+				    "--nodes of its application excludes %s",
+				    member_name(n->member, v->next.node));
 	if (v->yields && volume_user_node(&n->sets, v))
 		return answer_error("migrate or stop that application first", "%s uses the copy on %s",
 				    v->app, from);
@@ -213,6 +226,18 @@ static json_t *edit_move(struct command *c, struct volume_value *v)
 	if (v->yields && v->mirror.node && v->phase != VOLUME_MIRRORED)
 		return answer_error("wait for the mirror, or move the mirror first",
 				    "the copy on %s is the only current one", from);
+	announce(c, v, v->bytes);
+	return NULL;
+}
+
+static json_t *edit_verify(struct command *c, struct volume_value *v)
+{
+	if (volume_node_is_0_3(c->netd, v->owner.node) || volume_node_is_0_3(c->netd, v->mirror.node))
+		return answer_error("upgrade the nodes of both copies", "a node cannot verify its copy");
+	if (!volume_copy_usable(c->netd, &v->owner) || !volume_copy_usable(c->netd, &v->mirror))
+		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
+	if (v->verification.cause != VERIFY_REQUESTED)
+		volume_verify(v, VERIFY_REQUESTED);
 	return NULL;
 }
 
@@ -244,6 +269,7 @@ static void command_free(struct command *c)
 {
 	json_decref(c->args);
 	json_decref(c->survey);
+	json_decref(c->notice);
 	free(c);
 }
 
@@ -254,7 +280,8 @@ static void finish(struct command *c, json_t *error, bool changed)
 		ctl_fail(c->request, CTL_FAILED, field_string(error, "remedy"), "volume %s: %s", c->name,
 			 field_text(error, "error"));
 	else
-		ctl_ok(c->request, json_pack("[{ss sb}]", "volume", c->name, "changed", changed));
+		ctl_ok(c->request, json_pack("[{ss sb sO*}]", "volume", c->name, "changed", changed, "notice",
+					     c->notice));
 	json_decref(error);
 	command_free(c);
 }
@@ -329,8 +356,9 @@ static void proceed(struct command *c)
 		error = c->edit(c, &v);
 	if (error || (obj && !memcmp(&v, volume_of(obj), sizeof(v))))
 		finish(c, error, false);
-	else if (c->edit == edit_move ? probe(c, &v, &v.next)
-				      : probe(c, &v, &v.owner) || probe(c, &v, &v.mirror))
+	else if (c->edit == edit_move
+			 ? probe(c, &v, &v.next)
+			 : c->edit != edit_verify && (probe(c, &v, &v.owner) || probe(c, &v, &v.mirror)))
 		return;
 	else if (field_true(c->args, "dry_run"))
 		finish(c, NULL, true);
@@ -384,111 +412,21 @@ static void ctl_move(void *arg, struct ctl_request *r, json_t *args)
 	begin(arg, r, args, edit_move);
 }
 
+static void ctl_verify(void *arg, struct ctl_request *r, json_t *args)
+{
+	begin(arg, r, args, edit_verify);
+}
+
 static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
 {
 	begin(arg, r, args, edit_del);
 }
 
-/* ---- revert: only the node of the remaining copy knows whether that copy is complete ---- */
-
-struct revert {
-	struct peer_call *call;
-	json_t *result;
-};
-
-static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
-{
-	struct volume_facts f;
-	const struct volume_local *l = volume_local(v, &f);
-	const struct volume_copy *own = l ? volume_copy_on(v, f.self) : NULL;
-
-	if (!own || l->activity != VOLUME_IDLE)
-		return answer_error("try again", "the copy on %s is not ready", member_self_name(n->member));
-	if (!f.doubtful &&
-	    (volume_copy_usable(n, own == &v->owner ? &v->mirror : &v->owner) || f.drbd.primary ||
-	     (v->phase == VOLUME_MIRRORED && f.drbd.disk == DRBD_UP_TO_DATE)))
-		return answer_error(SEE_VOLUMES,
-				    "a current copy is available, so nothing has to be given up");
-	if (own->bytes && f.drbd.disk >= DRBD_OUTDATED && f.drbd.link != DRBD_SYNCING)
-		return NULL;
-	if (v->former[0])
-		return answer_error(
-			"bring the other node back, or save that image before you delete the volume",
-			"the copy on %s is incomplete; %s still has an earlier copy in " VOLUME_STATE_DIR,
-			member_self_name(n->member), member_name(n->member, v->former[0]));
-	return answer_error("bring the other node back, or delete the volume and restore a backup",
-			    "the copy on %s is incomplete", member_self_name(n->member));
-}
-
-static void on_reverted(void *arg, const struct kddm_result *result)
-{
-	_free_ struct revert *revert = arg;
-	json_auto_t *done = revert->result;
-	const int err = kddm_result_error(result);
-
-	peer_call_answer(revert->call,
-			 err ? answer_error("try again", "%s", answer_why(err, NULL)) : json_incref(done));
-}
-
-static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct netd *n = arg;
-	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
-	const uint32_t self = member_self(n->member);
-	json_t *answer = refuse_revert(n, volume_of(obj));
-	struct revert *revert;
-	struct volume_value v;
-
-	if (!answer) {
-		v = *volume_of(obj);
-		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
-				   member_self_name(n->member), "from",
-				   member_name(n->member, volume_other_node(&v, self)), "since",
-				   ctl_time(v.owner.node == self || v.phase == VOLUME_MIRRORED ? 0
-											       : v.since_ms));
-	}
-	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
-		peer_call_answer(call, answer);
-		return;
-	}
-	volume_give(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
-	v.generation = volume_generation(n);
-	v.mirror.bytes = 0; /* DRBD would take that copy for the newer one */
-	revert = must(malloc(sizeof(*revert)));
-	*revert = (struct revert){call, answer};
-	volume_submit(n, obj, &v, on_reverted, revert);
-}
-
-static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
-{
-	struct netd *n = arg;
-	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
-	const char *named = field_string(args, "node");
-	uint32_t nodes[2], count = 0;
-
-	for (int i = 0; v && i < 2; i++) {
-		const struct volume_copy *copy = i ? &v->mirror : &v->owner;
-
-		if (volume_copy_usable(n, copy) && (!named || copy->node == member_find(n->member, named)))
-			nodes[count++] = copy->node;
-	}
-	if (!count)
-		ctl_fail(r, CTL_FAILED, "start or repair a node that has a copy; " SEE_VOLUMES,
-			 "%s has no usable copy of volume %s", named ?: "the cluster",
-			 field_text(args, "volume"));
-	else if (count > 1 && volume_is_doubtful(n, v))
-		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
-			 "either copy may be the current one");
-	else
-		ask_node(n, r, nodes[0], REVERT_OP, json_incref(args), ASK_MS);
-}
-
-int volume_cmd_start(struct netd *n)
+void volume_cmd_start(struct netd *n)
 {
 	ctl_register(n->ctl, "volume-create", CTL_ROOT | CTL_QUORUM, ctl_create, n);
 	ctl_register(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
 	ctl_register(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
+	ctl_register(n->ctl, "volume-verify", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
 	ctl_register(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
-	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
-	return peer_handle(n->peers, REVERT_OP, peer_revert, n);
 }

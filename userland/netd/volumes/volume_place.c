@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Chooses the nodes for new copies. */
-#include <sys/mman.h>
 #include <sys/param.h>
 
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/sets/service_table.h"
 #include "volumes_int.h"
+
+#define CONSIDER_MS 2000
 
 /* ---- probes ---- */
 
@@ -45,40 +49,68 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct volume_order order = {.step = VOLUME_PROBE, .id = (uint64_t)field_int(request, "id")};
 	struct probe *p = must(malloc(sizeof(*p)));
-	_close_ int fd = memfd_create("order", MFD_CLOEXEC);
-	const struct spawn child = {(char *[]){"ssi-volume", "--order", NULL},
-				    .input_fd = fd,
-				    .output = SPAWN_CAPTURE,
-				    .limit_ms = VOLUME_PROBE_MS,
-				    .done = on_probed,
-				    .arg = p};
+	const struct spawn how = {
+		.output = SPAWN_CAPTURE, .limit_ms = VOLUME_PROBE_MS, .done = on_probed, .arg = p};
 
 	*p = (struct probe){arg, call, field_int(request, "bytes")};
 	field_copy(request, "volume", order.name, sizeof(order.name));
 	field_copy(request, "device", order.device, sizeof(order.device));
 	field_copy(request, "from", order.from, sizeof(order.from));
-	if (write(fd, &order, sizeof(order)) != sizeof(order) || spawn(p->netd->loop, &child, NULL) < 0)
+	if (volume_spawn(p->netd, &order, how, NULL) < 0)
 		on_probed(p, &(struct spawn_result){.failure = "cannot be started", .output = (char[]){""}});
 }
 
-uint32_t volume_best_node(struct netd *n, const struct volume_value *v, json_t *answers)
+/* ---- the rules of the volume's user ---- */
+
+/* Returns false if neither an application nor a service uses the volume. */
+static bool find_user(struct netd *n, const char *name, const struct volume_value *v, char user[APP_NAME_MAX],
+		      struct app_rules *rules)
 {
-	struct app_value app = {0};
+	json_auto_t *kept = NULL;
+	struct app_value app;
+
+	if (volume_user_node(&n->sets, v) && objects_app(&n->sets, v->app, &app, NULL) &&
+	    !(app.flags & APP_SERVICE)) {
+		strcpy(user, v->app);
+		*rules = app.rules;
+		return true;
+	}
+	if (!service_of_volume(&n->sets, name, user))
+		return false;
+	kept = kept_get(&n->sets, user);
+	*rules = ((const struct service_value *)service_find(&n->sets, user)->value)->rules;
+	app_rules_parse(json_object_get(kept, "rules"), rules);
+	return true;
+}
+
+enum rules_verdict volume_node_verdict(struct netd *n, const char *name, const struct volume_value *v,
+				       uint32_t node)
+{
+	char user[APP_NAME_MAX];
+	struct app_rules rules;
+
+	return node && find_user(n, name, v, user, &rules)
+		       ? constraints_check(n, user, &rules, RULES_START, node, 0)
+		       : RULES_ALLOW;
+}
+
+/* A node that only --apart excludes is the last resort, because the other application can leave it. */
+uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_value *v, json_t *answers)
+{
 	json_int_t most = 0;
 	uint32_t best = 0;
-	const char *name;
+	const char *node_name;
 	json_t *answer;
 
-	if (volume_user_node(&n->sets, v))
-		objects_app(&n->sets, v->app, &app, NULL);
-	json_object_foreach(answers, name, answer)
+	json_object_foreach(answers, node_name, answer)
 	{
-		const uint32_t node = member_find(n->member, name);
+		const uint32_t node = member_find(n->member, node_name);
+		const enum rules_verdict verdict = volume_node_verdict(n, name, v, node);
+		const json_int_t room = field_int(answer, "room");
+		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
-		if (field_int(answer, "room") > most && !volume_copy_on(v, node) &&
-		    !member_drained(n->member, node) &&
-		    app_rules_check(&app.rules, RULES_START, name, false) == RULES_ALLOW) {
-			most = field_int(answer, "room");
+		if (worth > most && !volume_copy_on(v, node) && !member_drained(n->member, node)) {
+			most = worth;
 			best = node;
 		}
 	}
@@ -94,15 +126,18 @@ static const struct node_info *info_of(struct netd *n, uint32_t node)
 	return info && info->state != NODE_LEFT ? info : NULL;
 }
 
-static bool needs_repair(struct netd *n, const struct volume_value *v)
+static bool needs_new_mirror(struct netd *n, const char *name, const struct volume_value *v)
 {
 	const uint64_t delay_ms = member_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
 	/* An error stays while a step keeps failing, such as a growth or the release of a former owner's mount. */
 	const bool mirror_works = volume_copy_usable(n, &v->mirror) && !*v->mirror.report.error;
 
-	if (volume_is_doubtful(n, v) || v->copies < 2 || v->phase != VOLUME_ALONE || v->next.node ||
-	    !volume_copy_usable(n, &v->owner) || mirror_works)
+	if (volume_is_doubtful(n, v) || v->copies < 2 || v->next.node || !volume_copy_usable(n, &v->owner))
+		return false;
+	if (volume_node_verdict(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
+		return true;
+	if (v->phase != VOLUME_ALONE || mirror_works)
 		return false;
 	return !mirror ||
 	       (delay_ms && (uint64_t)realtime_ms() >= MAX(v->since_ms, mirror->changed_ms) + delay_ms);
@@ -114,10 +149,10 @@ static void on_surveyed(void *arg, json_t *answers)
 	const struct kddm_object *obj = l->netd->apps ? volume_record(l) : NULL;
 	struct volume_value v;
 
-	if (!obj || !needs_repair(l->netd, volume_of(obj)))
+	if (!obj || !needs_new_mirror(l->netd, l->name, volume_of(obj)))
 		return;
 	v = *volume_of(obj);
-	v.next.node = volume_best_node(l->netd, &v, answers);
+	v.next.node = volume_best_node(l->netd, l->name, &v, answers);
 	if (v.next.node)
 		volume_submit(l->netd, obj, &v, NULL, NULL);
 }
@@ -127,9 +162,12 @@ void volume_repair(struct volume_local *l, const struct volume_value *v)
 	struct netd *n = l->netd;
 	json_auto_t *request = NULL;
 
-	if (!needs_repair(n, v) || (l->surveyed_ms && uv_now(n->loop) - l->surveyed_ms < VOLUME_PROBE_MS))
+	if (uv_now(n->loop) < l->survey_ms)
 		return;
-	l->surveyed_ms = uv_now(n->loop);
+	l->survey_ms = uv_now(n->loop) + CONSIDER_MS;
+	if (!needs_new_mirror(n, l->name, v))
+		return;
+	l->survey_ms = uv_now(n->loop) + VOLUME_PROBE_MS;
 	request = volumes_probe_request(l->name, v, "", "");
 	datapath_ask(n->datapath, 0, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_surveyed, l);
 }

@@ -42,12 +42,13 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_v
 
 	if (!c->node)
 		return NULL;
-	return json_pack("{ss ss so? ss? so ss?}", "node", member_name(n->member, c->node), "state", state,
-			 "synced_percent",
+	return json_pack("{ss ss so? ss? so sb si ss?}", "node", member_name(n->member, c->node), "state",
+			 state, "synced_percent",
 			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
 			 "device", *c->device ? c->device : NULL, "path",
 			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
-			 "error", *c->report.error ? c->report.error : NULL);
+			 "synchronous", (int)c->synchronous, "generation", (int)c->generation, "error",
+			 *c->report.error ? c->report.error : NULL);
 }
 
 /* Returns the reason why the volume is not healthy, or NULL. */
@@ -75,6 +76,28 @@ static json_t *problem_of(struct netd *n, const struct volume_value *v)
 	return NULL;
 }
 
+static json_t *verification_json(const struct volume_value *v)
+{
+	const struct volume_verification *check = &v->verification;
+
+	return json_pack("{so? so so? si}", "percent",
+			 check->cause && v->mirror.node
+				 ? json_integer((json_int_t)(check->position * 100 / v->bytes))
+				 : NULL,
+			 "ended", ctl_time(check->results ? check->ended_ms : 0), "repaired_bytes",
+			 check->results ? json_integer((json_int_t)check->repaired_bytes) : NULL, "results",
+			 (int)check->results);
+}
+
+/* Returns the option that keeps the volume's user from starting on the mirror's node, or NULL. */
+static const char *failover_obstacle(struct netd *n, const char *name, const struct volume_value *v)
+{
+	const enum rules_verdict verdict = v->copies > 1 ? volume_node_verdict(n, name, v, v->mirror.node)
+							 : RULES_ALLOW;
+
+	return verdict == RULES_OTHER_NODES ? "--nodes" : verdict == RULES_NOT_APART ? "--apart" : NULL;
+}
+
 static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 {
 	static const char *const words[] = {"healthy",	"creating",    "syncing",
@@ -86,14 +109,15 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	objects_name(obj, name);
-	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so?}", "volume", name, "state",
+	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss?}", "volume", name, "state",
 			 words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
 			 used ? json_integer(used) : NULL, "app",
 			 volume_user_node(&n->sets, v) ? v->app : NULL, "owner",
 			 v->owner.node ? member_name(n->member, v->owner.node) : NULL, "wanted",
 			 v->owner.node ? v->copies : 0, "current", current, "copies",
 			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
-			 (int)v->number, "problem", problem_of(n, v));
+			 (int)v->number, "problem", problem_of(n, v), "verification", verification_json(v),
+			 "fsck", ctl_time(v->fsck_ms), "mirror_excluded_by", failover_obstacle(n, name, v));
 }
 
 json_t *volumes_json(struct netd *n)
@@ -141,12 +165,36 @@ void volumes_problems(struct netd *n, json_t *list)
 			add_problem(list, "warning",
 				    json_sprintf("volume %s has a copy that is not yet current", name),
 				    "`netctl volumes` shows the progress");
+		if (field_string(row, "mirror_excluded_by"))
+			add_problem(
+				list, "warning",
+				json_sprintf(
+					"volume %s cannot fail over, because %s excludes its mirror's node",
+					name, field_text(row, "mirror_excluded_by")),
+				"allow a node that has room for the copy, or use `netctl volume move`");
 		if (field_int(row, "used_percent") >= LOW_SPACE_PERCENT)
 			add_problem(list, "warning",
 				    json_sprintf("volume %s is %d %% full", name,
 						 (int)field_int(row, "used_percent")),
 				    "enlarge it with `netctl volume grow`");
 	}
+}
+
+json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target)
+{
+	const struct volume_value *v = volume_of(volume_of_app(&n->sets, app));
+
+	return v && v->mirror.node != target && v->copies > 1 ? volume_exposure_notice(v->bytes) : NULL;
+}
+
+json_t *volume_exposure_notice(uint64_t bytes)
+{
+	const unsigned long long seconds = bytes / VOLUME_ASSUMED_BYTES_PER_S + 1;
+	const bool is_short = seconds < 120;
+
+	return json_sprintf("the mirror is given up first, so the volume has one current copy for about %llu "
+			    "%s at 100 MB/s",
+			    is_short ? seconds : seconds / 60, is_short ? "s" : "minutes");
 }
 
 bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
@@ -168,6 +216,21 @@ bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 	return false;
 }
 
+/* The request has the volume and the rules of a service that is about to be added. */
+static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+	struct app_rules rules = {0};
+	bool moves;
+
+	app_rules_parse(json_object_get(args, "rules"), &rules);
+	moves = v && v->copies > 1 && v->mirror.node &&
+		(app_rules_check(&rules, RULES_START, member_name(n->member, v->mirror.node), false) ||
+		 app_rules_check(&rules, RULES_START, member_name(n->member, v->owner.node), false));
+	ctl_ok(r, moves ? json_pack("[{so}]", "notice", volume_exposure_notice(v->bytes)) : json_array());
+}
+
 static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
 {
 	ctl_ok(r, volumes_json(arg));
@@ -176,4 +239,5 @@ static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
 void volume_report_start(struct netd *n)
 {
 	ctl_register(n->ctl, "volumes", CTL_MEMBER | CTL_OFTEN, ctl_volumes, n);
+	ctl_register(n->ctl, "volume-notice", CTL_MEMBER, ctl_notice, n);
 }

@@ -13,6 +13,17 @@ static bool is_up_to_date(const struct volume_facts *f)
 	return f->drbd.disk == DRBD_UP_TO_DATE;
 }
 
+/* No better copy can return if the other one is damaged. */
+static bool may_stand_alone(const struct volume_facts *f, const struct volume_copy *other)
+{
+	return is_up_to_date(f) || (f->drbd.disk == DRBD_CONSISTENT && other->report.failed == COPY_DAMAGED);
+}
+
+static bool needs_repair(const struct volume_facts *f)
+{
+	return f->has_errors && !f->mounted;
+}
+
 static bool is_linked(const struct volume_facts *f)
 {
 	return f->drbd.link >= DRBD_SYNCING;
@@ -36,19 +47,31 @@ bool volume_is_complete(const struct volume_value *v)
 bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f)
 {
 	return !f->doubtful && v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) &&
-	       !f->drbd.held;
+	       !f->drbd.held && f->health == HEALTH_SOUND;
 }
 
 bool volume_is_split(const struct volume_value *v, const struct volume_facts *f)
 {
 	return v->phase == VOLUME_MIRRORED && v->mirror.node == f->self && f->drbd.primary &&
-	       is_up_to_date(f);
+	       is_up_to_date(f) && f->health == HEALTH_SOUND;
 }
 
 bool volume_may_return(const struct volume_value *v, const struct volume_facts *f)
 {
 	return v->phase == VOLUME_HANDOVER && v->mirror.node == f->self && f->drbd.primary &&
-	       is_up_to_date(f);
+	       is_up_to_date(f) && f->health == HEALTH_SOUND;
+}
+
+bool volume_may_consent(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (v->owner.node != f->self)
+		return f->health == HEALTH_DAMAGED;
+	return v->session == VOLUME_SESSION_ENDS && v->mirror.report.failed != COPY_HANGS;
+}
+
+bool volume_needs_barriers(const struct volume_value *v)
+{
+	return !v->owner.synchronous || (v->mirror.node && !v->mirror.synchronous);
 }
 
 /* ---- the next step ---- */
@@ -85,41 +108,66 @@ static enum volume_step owner_alone(const struct volume_value *v, const struct v
 		return VOLUME_PROMOTE;
 	if (f->drbd.held)
 		return VOLUME_RESUME;
+	if (!f->tried || needs_repair(f))
+		return VOLUME_TRY_MOUNT;
 	if (v->owner.bytes < v->bytes)
 		return VOLUME_GROW;
 	if (wanted_mirror(v, f) != v->mirror.node)
 		return VOLUME_REPLACE;
+	if (f->other_up && v->mirror.bytes && v->mirror.report.failed == COPY_DAMAGED)
+		return VOLUME_RECREATE;
 	if (!f->other_up || v->mirror.bytes != v->bytes || v->mirror.report.failed)
 		return VOLUME_WAIT;
 	return f->refused ? VOLUME_RECREATE : VOLUME_PAIR;
 }
 
-static bool session_has_ended(const struct volume_facts *f)
+static bool session_has_ended(const struct volume_value *v, const struct volume_facts *f)
 {
-	if (!f->other_up || f->isolated || f->drbd.held)
+	if (!f->other_up || f->isolated || f->drbd.held || v->session == VOLUME_SESSION_ENDS ||
+	    v->mirror.report.failed == COPY_HANGS)
 		return true;
 	if (is_linked(f))
-		return f->drbd.peer_disk == DRBD_DISKLESS;
-	return f->overdue || f->drbd.link == DRBD_STANDALONE;
+		return f->drbd.peer_disk == DRBD_DISKLESS && !is_up_to_date(f);
+	return f->overdue || f->drbd.link == DRBD_STANDALONE || v->mirror.report.failed;
+}
+
+static enum volume_step owner_connected(const struct volume_value *v, const struct volume_facts *f)
+{
+	const bool verifies = v->verification.cause && !f->other_is_0_3;
+	const bool is_unproven = verifies && v->verification.cause >= VERIFY_REATTACHED &&
+				 v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
+
+	if (f->drbd.compares)
+		return VOLUME_WAIT;
+	if (verifies && f->compared)
+		return VOLUME_ADVANCE;
+	if (f->drbd.unsynced_bytes) /* only a new handshake sends the blocks that differ */
+		return VOLUME_PART;
+	if (v->phase == VOLUME_SYNCING && !is_unproven)
+		return VOLUME_CONFIRM;
+	return verifies ? VOLUME_COMPARE : VOLUME_WAIT;
 }
 
 static enum volume_step owner_paired(const struct volume_value *v, const struct volume_facts *f)
 {
-	if (session_has_ended(f))
-		return once_isolated(f, is_up_to_date(f) ? VOLUME_GO_ALONE
-					: f->other_up	 ? VOLUME_PAIR
-							 : VOLUME_WAIT);
+	const enum volume_step disconnect = is_linked(f) && f->drbd.primary ? VOLUME_PART : VOLUME_ISOLATE;
+
+	if (session_has_ended(v, f))
+		return once_isolated(f, may_stand_alone(f, &v->mirror) ? VOLUME_GO_ALONE
+					: f->other_up		       ? VOLUME_PAIR
+								       : VOLUME_WAIT);
 	if (!is_up_to_date(f))
 		return VOLUME_WAIT;
+	if (f->drbd.peer_disk == DRBD_DISKLESS || v->mirror.report.failed)
+		return disconnect;
 	/* The demotion proves that the file system was unmounted, with all its data written to both copies. */
 	if (v->phase == VOLUME_MIRRORED && mirror_should_own(v, f))
 		return f->drbd.primary && !f->mounted ? VOLUME_DEMOTE : VOLUME_WAIT;
-	if (!f->drbd.primary || v->owner.bytes < v->bytes || wanted_mirror(v, f) != v->mirror.node)
-		return VOLUME_ISOLATE;
-	if (v->phase == VOLUME_SYNCING && f->drbd.link == DRBD_CONNECTED &&
-	    f->drbd.peer_disk == DRBD_UP_TO_DATE)
-		return VOLUME_CONFIRM;
-	return VOLUME_WAIT;
+	if (!f->drbd.primary || v->owner.bytes < v->bytes || wanted_mirror(v, f) != v->mirror.node ||
+	    needs_repair(f))
+		return disconnect;
+	return f->drbd.link == DRBD_CONNECTED && f->drbd.peer_disk == DRBD_UP_TO_DATE ? owner_connected(v, f)
+										      : VOLUME_WAIT;
 }
 
 static bool may_connect(const struct volume_value *v, const struct volume_facts *f)
@@ -136,14 +184,21 @@ static enum volume_step owner_step(const struct volume_value *v, const struct vo
 	return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : owner_paired(v, f);
 }
 
+static bool must_take_over(const struct volume_value *v, const struct volume_facts *f)
+{
+	const bool released = f->isolated || f->drbd.primary || (is_linked(f) && !f->drbd.peer_primary);
+
+	return !f->other_up || v->owner.report.failed || v->owner.reattached ||
+	       (mirror_should_own(v, f) && released);
+}
+
 static enum volume_step mirror_step(const struct volume_value *v, const struct volume_facts *f)
 {
-	if (v->phase == VOLUME_MIRRORED && is_up_to_date(f)) {
-		const bool released = f->isolated || f->drbd.primary ||
-				      (is_linked(f) && !f->drbd.peer_primary);
-
-		if (!f->other_up || v->owner.report.failed || (mirror_should_own(v, f) && released))
-			return once_isolated(f, VOLUME_GO_ALONE);
+	if (v->phase == VOLUME_MIRRORED && may_stand_alone(f, &v->owner)) {
+		if (must_take_over(v, f))
+			return once_isolated(f, !f->drbd.primary ? VOLUME_PROMOTE
+						: !f->tried	 ? VOLUME_TRY_MOUNT
+								 : VOLUME_GO_ALONE);
 		if (f->migration == VOLUME_ARRIVES)
 			return f->drbd.primary ? VOLUME_WAIT : VOLUME_SPLIT;
 	}
@@ -156,15 +211,38 @@ static enum volume_step mirror_step(const struct volume_value *v, const struct v
 	return once_isolated(f, f->refused ? VOLUME_RECREATE : VOLUME_WAIT);
 }
 
+/* The copy stays attached, so that `netctl volume revert` can examine it. */
+static enum volume_step keep_unused(const struct volume_facts *f)
+{
+	if (f->drbd.primary)
+		return VOLUME_EVICT;
+	return f->drbd.disk <= DRBD_DISKLESS ? once_detached(f, VOLUME_ATTACH)
+					     : once_isolated(f, VOLUME_WAIT);
+}
+
+static enum volume_step damaged_step(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (f->other_is_0_3 && f->other_up && v->mirror.node == f->self && v->phase == VOLUME_ALONE &&
+	    !v->owner.report.failed)
+		return VOLUME_RECREATE;
+	return keep_unused(f);
+}
+
+static enum volume_step detached_step(const struct volume_copy *own, const struct volume_facts *f)
+{
+	/* Only the owner can disconnect from a failed mirror without a hold, but release 0.3 ignores the report. */
+	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up &&
+	    (!f->other_is_0_3 || !own->report.failed))
+		return VOLUME_WAIT;
+	return once_detached(f, own->generation && !own->reattached ? VOLUME_ANNOUNCE : VOLUME_ATTACH);
+}
+
 enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f)
 {
 	const struct volume_copy *own = v ? volume_copy_on(v, f->self) : NULL;
 
-	if (f->doubtful && own && own->bytes && !f->drbd.primary)
-		return f->drbd.disk <= DRBD_DISKLESS ? once_detached(f, VOLUME_ATTACH)
-						     : once_isolated(f, VOLUME_WAIT);
 	if (f->doubtful)
-		return once_detached(f, VOLUME_WAIT);
+		return own && own->bytes ? keep_unused(f) : once_detached(f, VOLUME_WAIT);
 	/* A replaced copy is kept until its successor is current. */
 	if (!own)
 		return once_detached(f, v && volume_is_former(v, f->self) &&
@@ -176,10 +254,14 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 		return VOLUME_WAIT;
 	if (!own->bytes)
 		return once_detached(f, VOLUME_CREATE);
-	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up)
-		return VOLUME_WAIT; /* only the owner can disconnect without having its writes held */
+	if (f->health == HEALTH_DAMAGED)
+		return damaged_step(v, f);
 	if (f->drbd.disk <= DRBD_DISKLESS)
-		return once_detached(f, VOLUME_ATTACH);
+		return detached_step(own, f);
+	/* Every step would wait for a disk that hangs, but an eviction first kills the application. */
+	if (f->health != HEALTH_SOUND)
+		return own == &v->mirror && f->drbd.primary && f->health == HEALTH_HANGS ? VOLUME_EVICT
+											 : VOLUME_WAIT;
 	return own == &v->owner ? owner_step(v, f) : mirror_step(v, f);
 }
 
@@ -231,6 +313,48 @@ static void replace_mirror(struct volume_value *v, uint32_t node, uint64_t now_m
 	v->since_ms = now_ms;
 }
 
+void volume_recreate_mirror(struct volume_value *v)
+{
+	v->mirror.bytes = 0;
+	v->mirror.report = (struct volume_report){0};
+}
+
+void volume_verify(struct volume_value *v, enum volume_verify_cause cause)
+{
+	if (v->verification.cause < cause)
+		v->verification.cause = cause;
+	v->verification.position = 0;
+}
+
+static void pair(struct volume_value *v, uint64_t session)
+{
+	v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
+	v->session = session;
+	if (v->owner.reattached || v->mirror.reattached)
+		volume_verify(v, VERIFY_REATTACHED);
+	v->seeded = v->owner.reattached = v->mirror.reattached = false;
+}
+
+static void part(struct volume_value *v, uint64_t now_ms)
+{
+	volume_give(v, v->owner.node, VOLUME_SYNCING, now_ms);
+	v->session = VOLUME_SESSION_ENDS;
+}
+
+static void advance(struct volume_value *v, uint64_t differing_bytes, uint64_t now_ms)
+{
+	struct volume_verification *check = &v->verification;
+
+	check->position += VOLUME_VERIFY_CHUNK_BYTES;
+	check->differing_bytes += differing_bytes;
+	if (check->position >= v->bytes)
+		*check = (struct volume_verification){.ended_ms = now_ms,
+						      .repaired_bytes = check->differing_bytes,
+						      .results = check->results + 1};
+	if (differing_bytes)
+		part(v, now_ms);
+}
+
 bool volume_apply(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
 		  uint64_t now_ms)
 {
@@ -239,8 +363,7 @@ bool volume_apply(struct volume_value *v, enum volume_step step, const struct vo
 		volume_give(v, f->self, VOLUME_ALONE, now_ms);
 		return true;
 	case VOLUME_PAIR:
-		v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
-		v->session = f->offer;
+		pair(v, f->offer);
 		return true;
 	case VOLUME_CONFIRM:
 		v->phase = VOLUME_MIRRORED;
@@ -249,7 +372,16 @@ bool volume_apply(struct volume_value *v, enum volume_step step, const struct vo
 		replace_mirror(v, wanted_mirror(v, f), now_ms);
 		return true;
 	case VOLUME_RECREATE:
-		v->mirror.bytes = 0;
+		volume_recreate_mirror(v);
+		return true;
+	case VOLUME_ANNOUNCE:
+		(v->owner.node == f->self ? &v->owner : &v->mirror)->reattached = true;
+		return true;
+	case VOLUME_PART:
+		part(v, now_ms);
+		return true;
+	case VOLUME_ADVANCE:
+		advance(v, f->drbd.unsynced_bytes, now_ms);
 		return true;
 	default:
 		return false;

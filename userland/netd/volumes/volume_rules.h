@@ -4,14 +4,17 @@
  * depends on time:
  *
  * 1. DRBD holds the writes of an owner that has lost a current mirror. They resume only in VOLUME_ALONE.
- *    An owner that can still reach the mirror marks it as outdated instead, which rules out a takeover (rule 3).
+ *    An owner avoids the hold, with the mirror's consent, only after VOLUME_PART has ruled out a takeover.
  * 2. A node proposes VOLUME_ALONE only after it has disconnected and flushed. The two nodes' proposals exclude
  *    each other, so the loser's writes stay held until its application has been killed.
  * 3. A node proposes that only if DRBD reports its copy as up to date, and a mirror only in VOLUME_MIRRORED. A copy
- *    that was attached again may have missed writes, and must first be compared with the other one.
+ *    that was attached again may have missed writes, and must first be compared with the other one, unless that is
+ *    damaged.
  * 4. Each connection needs a new session in the record, which invalidates all earlier proposals.
  * 5. The target of a migration writes to its copy before the switchover. That copy still has every acknowledged
  *    write, because the source's writes are held, so either node can become the owner.
+ * 6. A copy is used only with its watcher's evidence. It takes over, or begins to overwrite a stale mirror, only after
+ *    its file system has been mounted. A copy that was attached again gives way to one that was not, and is verified.
  */
 #ifndef SSI_VOLUME_RULES_H
 #define SSI_VOLUME_RULES_H
@@ -25,19 +28,34 @@ enum volume_migration {
 	VOLUME_ARRIVES, /* it has been dumped on the other node, and does not run here yet */
 };
 
+/* A copy that was attached again counts as current before its verification has ended only if it is larger than this. */
+#define VOLUME_VERIFY_FIRST_BYTES (1ULL << 30)
+
+enum volume_health {
+	HEALTH_SOUND,
+	HEALTH_UNKNOWN, /* the watcher has not examined the attached copy yet */
+	HEALTH_HANGS,
+	HEALTH_DAMAGED,
+};
+
 struct volume_facts {
 	uint32_t self;
 	uint32_t user;	 /* the node of the application that has claimed the volume, or 0 */
 	uint32_t target; /* the node to which that application is migrating from this one, or 0 */
 	enum volume_migration migration;
 	struct drbd_state drbd;
+	enum volume_health health;
 	uint64_t offer; /* the session for which this node has keys and has not yet connected, or 0 */
 	bool isolated;	/* disconnected, and flushed since then */
 	bool doubtful;	/* the cluster was recovered from a log that may lack changes to the record */
 	bool mounted;
-	bool other_up; /* the node of the other copy has not been declared dead */
-	bool overdue;  /* the connection has been down for too long */
-	bool refused;  /* DRBD has repeatedly given up its handshake */
+	bool tried;	 /* the file system has been mounted since the copy became writable */
+	bool has_errors; /* ext4 has recorded an error */
+	bool compared; /* DRBD has begun to compare the chunk at the verification's position in this session */
+	bool other_is_0_3; /* the node of the other copy knows neither damage nor verifications */
+	bool other_up;	   /* the node of the other copy has not been declared dead */
+	bool overdue;	   /* the connection has been down for too long */
+	bool refused;	   /* DRBD has repeatedly given up its handshake */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
@@ -55,6 +73,15 @@ bool volume_may_return(const struct volume_value *v, const struct volume_facts *
 /* Returns true if the volume has all its copies where they should be, and all are current. */
 bool volume_is_complete(const struct volume_value *v);
 
+/* Returns true if a disconnect may use the other node's consent, which DRBD can take from an earlier request. */
+bool volume_may_consent(const struct volume_value *v, const struct volume_facts *f);
+/* Returns true if the file system must send flushes, because a copy is not synchronous. */
+bool volume_needs_barriers(const struct volume_value *v);
+
+/* Begins a verification from the first block. */
+void volume_verify(struct volume_value *v, enum volume_verify_cause cause);
+/* Makes the mirror's node create its copy again, with the blocks that it has. */
+void volume_recreate_mirror(struct volume_value *v);
 /* Makes the copy on `node` the only current one. */
 void volume_give(struct volume_value *v, uint32_t node, enum volume_phase phase, uint64_t now_ms);
 /* Empties `copy`, whose node has to erase its files. */

@@ -5,10 +5,12 @@
  * keeps out other users of the two nodes.
  */
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
 #include "userland/lib/kernel/net/ipsec.h"
+#include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/netd/peers/transport.h"
 #include "volumes_int.h"
 
@@ -113,6 +115,28 @@ static void copy_host(uint8_t out[16], const union volume_address *a)
 
 /* ---- keys ---- */
 
+static int filter_plaintext(const struct volume_local *l, const struct volume_ends *ends)
+{
+	uint8_t other[16];
+
+	copy_host(other, &ends->other);
+	return plaintext_filter_add(ends->other.sa.sa_family, other, (uint16_t)l->number);
+}
+
+void volume_session_adopt(struct volume_local *l)
+{
+	_close_ int fd = l->session.is_filtered
+				 ? -1
+				 : open(volume_run_file(l->number, "ends").path, O_RDONLY | O_CLOEXEC);
+	struct volume_ends ends;
+	int err;
+
+	l->session.is_filtered = true;
+	err = fd >= 0 && read(fd, &ends, sizeof(ends)) == sizeof(ends) ? filter_plaintext(l, &ends) : 0;
+	if (err)
+		log_err("volume %s: cannot filter plaintext with nftables: %s", l->name, strerror(-err));
+}
+
 /* `message` is from the other node. Returns NULL, or the reason for a failure. */
 static const char *install(struct volume_local *l, const struct volume_value *v,
 			   const struct session_keys *keys, json_t *message)
@@ -138,15 +162,16 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	}
 	copy_host(esp.own, &ends.own);
 	copy_host(esp.other, &ends.other);
-	err = ipsec_port_open(&esp, (uint16_t)l->number);
+	err = filter_plaintext(l, &ends) ?: ipsec_port_open(&esp, (uint16_t)l->number);
 	explicit_bzero(&esp, sizeof(esp));
 	if (err) {
-		snprintf(why, sizeof(why), "%.63s cannot encrypt with ESP: %s",
+		snprintf(why, sizeof(why), "%.63s cannot set up ESP and nftables: %s",
 			 member_self_name(l->netd->member), strerror(-err));
 		return why;
 	}
 	l->session.offer = keys->id;
 	l->session.ends = ends;
+	l->session.sha256 = field_true(message, "sha256");
 	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
 			      sizeof(keys->secret), '\0');
 	return NULL;
@@ -166,7 +191,8 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	size_t size = 0;
 
 	if (!l || l->activity != VOLUME_IDLE || obj->version != (uint64_t)field_int(request, "version") ||
-	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary ||
+	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
+	    v->mirror.synchronous != l->watch.evidence.synchronous ||
 	    volume_next_step(v, &f) != VOLUME_WAIT) {
 		peer_call_answer(call, json_pack("{sb}", "busy", true));
 		return;
@@ -176,7 +202,7 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 		why = install(l, v, &keys, request);
 	explicit_bzero(&keys, sizeof(keys));
 	peer_call_answer(call, why ? answer_error(NULL, "%s", why)
-				   : json_pack("{ss}", "bulk",
+				   : json_pack("{sb ss}", "sha256", true, "bulk",
 					       *field_text(request, "bulk") ? bulk_address(n) : ""));
 }
 
@@ -224,8 +250,9 @@ void volume_session_offer(struct volume_local *l, const struct volume_value *v)
 	offer->keys.from_owner.spi |= SPI_MIN;
 	offer->keys.from_mirror.spi |= SPI_MIN;
 	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
-	request = json_pack("{ss sI ss ss}", "volume", l->name, "version", (json_int_t)l->version, "keys",
-			    text, "bulk", l->session.timeouts % 2 ? "" : bulk_address(l->netd));
+	request = json_pack("{sb ss sI ss ss}", "sha256", true, "volume", l->name, "version",
+			    (json_int_t)l->version, "keys", text, "bulk",
+			    l->session.timeouts % 2 ? "" : bulk_address(l->netd));
 	explicit_bzero(text, sizeof(text));
 	l->activity = VOLUME_PROPOSES;
 	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);

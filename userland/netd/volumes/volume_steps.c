@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
@@ -36,6 +37,15 @@ static void clear_failure(struct volume_local *l)
 	l->delayed_step = VOLUME_WAIT;
 	l->report.failed = false;
 	set_error(l, "");
+}
+
+void volume_disk_failed(struct volume_local *l, const char *why)
+{
+	if (l->report.failed)
+		return;
+	l->report.failed = COPY_FAILED;
+	set_error(l, why);
+	delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
 }
 
 void volume_step_failed(struct volume_local *l, const char *why)
@@ -87,6 +97,23 @@ void volume_propose(struct volume_local *l, const struct kddm_object *obj, const
 	volume_submit(l->netd, obj, v, on_proposed, l);
 }
 
+static void log_change(const struct volume_local *l, const struct volume_value *v,
+		       const struct volume_facts *f, bool takes_over)
+{
+	const char *mirror = member_name(l->netd->member, v->mirror.node);
+
+	if (l->step == VOLUME_GO_ALONE)
+		log_info("volume %s: %s %s", l->name, takes_over ? "taking over from" : "continuing without",
+			 mirror);
+	else if (l->step == VOLUME_CONFIRM)
+		log_info("volume %s: the mirror is current on %s", l->name, mirror);
+	else if (l->step == VOLUME_REPLACE || l->step == VOLUME_RECREATE)
+		log_info("volume %s: the new mirror is on %s", l->name, mirror);
+	else if (l->step == VOLUME_ADVANCE && f->drbd.unsynced_bytes)
+		log_warn("volume %s: repairing %llu KiB that differ on %s", l->name,
+			 (unsigned long long)f->drbd.unsynced_bytes >> 10, mirror);
+}
+
 static void change_record(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
 {
 	struct volume_value v = *volume_of(obj);
@@ -96,12 +123,7 @@ static void change_record(struct volume_local *l, const struct kddm_object *obj,
 	l->session.offer = 0;
 	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE)
 		l->session.refusals = l->session.timeouts = 0;
-	log_info("volume %s: %s %s", l->name,
-		 l->step == VOLUME_CONFIRM    ? "the mirror is current on"
-		 : l->step != VOLUME_GO_ALONE ? "the new mirror is on"
-		 : takes_over		      ? "taking over from"
-					      : "continuing without",
-		 member_name(l->netd->member, v.mirror.node));
+	log_change(l, &v, f, takes_over);
 	volume_propose(l, obj, &v);
 }
 
@@ -121,17 +143,21 @@ static void record_result(struct volume_local *l)
 {
 	const struct kddm_object *obj = volume_record(l);
 	const uint32_t self = member_self(l->netd->member);
+	struct volume_copy *own;
 	struct volume_value v;
 
 	if (!obj || obj->version != l->version)
 		return;
 	v = *volume_of(obj);
+	own = v.owner.node == self ? &v.owner : &v.mirror;
 	if (v.phase == VOLUME_DELETING)
 		v.owner.report = (struct volume_report){0};
 	if (l->step == VOLUME_ERASE)
 		volume_forget(&v, self);
 	else
-		(v.owner.node == self ? &v.owner : &v.mirror)->bytes = v.bytes;
+		own->bytes = v.bytes;
+	if (l->step == VOLUME_CREATE)
+		own->generation = own->reattached = own->report.failed = 0;
 	volume_propose(l, obj, &v);
 }
 
@@ -146,9 +172,21 @@ static void withdraw_growth(struct volume_local *l)
 	v = *volume_of(obj);
 	v.bytes = v.owner.bytes;
 	if (v.mirror.bytes > v.bytes) /* it was created during the growth */
-		v.mirror.bytes = 0;
+		volume_recreate_mirror(&v);
 	clear_failure(l);
 	volume_propose(l, obj, &v);
+}
+
+static void on_failure(struct volume_local *l, const struct spawn_result *result)
+{
+	if (result->status == VOLUME_EXIT_DAMAGED)
+		volume_set_damage(l, volume_failure(result));
+	else if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH ||
+		 (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK))
+		l->report.failed = COPY_FAILED;
+	volume_step_failed(l, volume_failure(result));
+	if (result->status == VOLUME_EXIT_UNGROWN)
+		withdraw_growth(l);
 }
 
 static void on_exited(void *arg, const struct spawn_result *result)
@@ -159,26 +197,30 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	if (!l->netd->apps)
 		return;
 	if (result->failure) {
-		l->report.failed |= provides ||
-				    (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK);
-		volume_step_failed(l, volume_failure(result));
-		if (result->status == VOLUME_EXIT_UNGROWN)
-			withdraw_growth(l);
+		l->compared_end = 0;
+		on_failure(l, result);
 		return;
 	}
 	if (provides || (l->delayed_step == l->step && !l->report.failed))
 		clear_failure(l);
 	l->isolated |= l->step == VOLUME_ISOLATE || l->step == VOLUME_SPLIT;
+	l->tried |= l->step == VOLUME_TRY_MOUNT;
 	l->activity = VOLUME_IDLE;
+	if (l->step == VOLUME_TRY_MOUNT && *result->output) {
+		log_warn("volume %s: %s", l->name, volume_failure(result));
+		l->fsck_ms = (uint64_t)realtime_ms();
+		volume_watch_stop(l);
+	}
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
 		record_result(l);
 	volumes_wake(0);
 }
 
-static struct volume_order order_of(const struct volume_local *l, const struct volume_value *v, uint32_t self)
+struct volume_order volume_order_of(const struct volume_local *l, const struct volume_value *v,
+				    enum volume_step step)
 {
-	const struct volume_copy *own = v ? volume_copy_on(v, self) : NULL;
-	struct volume_order o = {.id = l->id, .step = l->step, .number = l->number, .ends = l->session.ends};
+	const struct volume_copy *own = v ? volume_copy_on(v, member_self(l->netd->member)) : NULL;
+	struct volume_order o = {.id = l->id, .step = step, .number = l->number, .ends = l->session.ends};
 
 	strcpy(o.name, l->name);
 	if (!own)
@@ -190,10 +232,27 @@ static struct volume_order order_of(const struct volume_local *l, const struct v
 	o.lease_ms = member_setting_uint(l->netd->member, "lease_ms");
 	o.owner = own == &v->owner;
 	o.stale = !o.owner && v->phase == VOLUME_ALONE;
+	o.position = v->verification.position;
+	o.generation = own->generation;
+	o.parent = (uint32_t)getpid();
+	o.seeded = v->seeded;
+	o.barriers = volume_needs_barriers(v);
+	o.sha256 = l->session.sha256;
+	o.limits_rate = v->phase == VOLUME_MIRRORED && v->verification.cause != VERIFY_REQUESTED;
 	strcpy(o.device, own->device);
 	strcpy(o.from, v->from);
-	strcpy(o.secret, l->session.secret);
+	if (step == VOLUME_CONNECT)
+		strcpy(o.secret, l->session.secret);
 	return o;
+}
+
+int volume_spawn(struct netd *n, const struct volume_order *order, struct spawn how, struct child **child)
+{
+	_close_ int fd = memfd_create("order", MFD_CLOEXEC);
+
+	how.argv = (char *[]){"ssi-volume", "--order", NULL};
+	how.input_fd = fd;
+	return write(fd, order, sizeof(*order)) != sizeof(*order) ? -errno : spawn(n->loop, &how, child);
 }
 
 static void run(struct volume_local *l, const struct volume_order *order)
@@ -212,15 +271,17 @@ static void run(struct volume_local *l, const struct volume_order *order)
 		volume_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
 }
 
-static void prepare_run(struct volume_local *l, const struct volume_facts *f)
+static void prepare_run(struct volume_local *l, const struct volume_order *order,
+			const struct volume_facts *f)
 {
-	if (f->drbd.disk == DRBD_DISKLESS && !l->report.failed) {
-		l->report.failed = true;
-		set_error(l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
-		delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
-	}
+	if (f->drbd.disk == DRBD_DISKLESS)
+		volume_disk_failed(l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
 	if (l->step == VOLUME_EVICT && f->mounted)
-		volume_kill_user(l, f);
+		volume_kill_user(l, f, "this node no longer has the current copy");
+	if (l->step == VOLUME_DETACH)
+		volume_watch_stop(l);
+	if (l->step == VOLUME_COMPARE)
+		l->compared_end = order->position + VOLUME_VERIFY_CHUNK_BYTES;
 	if (l->step == VOLUME_ISOLATE)
 		volume_session_end(l, f);
 	else
@@ -254,8 +315,9 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 	} else if (step >= VOLUME_GO_ALONE) {
 		change_record(l, obj, f);
 	} else {
-		prepare_run(l, f);
-		order = order_of(l, volume_of(obj), f->self);
+		order = volume_order_of(l, volume_of(obj), step);
+		order.consents = obj && volume_may_consent(volume_of(obj), f);
+		prepare_run(l, &order, f);
 		run(l, &order);
 	}
 	return true;

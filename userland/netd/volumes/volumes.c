@@ -6,11 +6,9 @@
 #include "userland/netd/host/beat.h"
 #include "volumes_int.h"
 
-#define CHECK_MS	  1000
-#define CONNECT_MS	  8000 /* in addition to one lease */
-#define PROGRESS_MS	  2000
-#define REFUSALS_MAX	  3
-#define TIMEOUTS_REPORTED 2 /* the bulk network and the cluster's network have both been tried */
+#define CHECK_MS     1000
+#define CONNECT_MS   8000 /* in addition to one lease */
+#define REFUSALS_MAX 3
 
 static struct {
 	struct netd *netd; /* NULL after volumes_stop() */
@@ -62,6 +60,26 @@ static void add_migration(const struct volume_local *l, const struct volume_valu
 		f->migration = VOLUME_ARRIVES;
 }
 
+static void add_local_facts(struct volume_local *l, struct volume_facts *f)
+{
+	const uint64_t now = uv_now(l->netd->loop);
+
+	if (f->drbd.link >= DRBD_SYNCING) {
+		l->session.linked_ms = now;
+		l->session.begun_ms = l->session.timeouts = l->session.refusals = 0;
+	}
+	if (f->drbd.link != DRBD_CONNECTED)
+		l->compared_end = 0;
+	f->isolated = l->isolated && f->drbd.link == DRBD_STANDALONE;
+	f->mounted = f->drbd.primary && drbd_is_mounted(l->number);
+	/* The mount of a running step proves nothing until that step has succeeded. */
+	f->tried = l->tried = f->drbd.primary && (l->tried || (f->mounted && l->activity == VOLUME_IDLE));
+	f->has_errors = l->watch.evidence.has_errors;
+	f->overdue = now - l->session.linked_ms >
+		     CONNECT_MS + member_setting_uint(l->netd->member, "lease_ms");
+	f->refused = l->session.refusals >= REFUSALS_MAX;
+}
+
 static struct volume_facts facts_of(struct volume_local *l, const struct volume_value *v,
 				    const struct drbd_state *drbd)
 {
@@ -72,19 +90,14 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 		f.drbd = *drbd;
 		f.drbd.disk = drbd->disk == DRBD_ABSENT || l->report.failed ? DRBD_DISKLESS : drbd->disk;
 	}
-	if (f.drbd.link >= DRBD_SYNCING) {
-		l->session.linked_ms = uv_now(n->loop);
-		l->session.begun_ms = l->session.timeouts = l->session.refusals = 0;
-	}
-	f.isolated = l->isolated && f.drbd.link == DRBD_STANDALONE;
-	f.mounted = f.drbd.primary && drbd_is_mounted(l->number);
-	f.overdue = uv_now(n->loop) - l->session.linked_ms >
-		    CONNECT_MS + member_setting_uint(n->member, "lease_ms");
-	f.refused = l->session.refusals >= REFUSALS_MAX;
+	add_local_facts(l, &f);
 	if (v) {
+		f.health = volume_health(l, volume_copy_on(v, f.self));
 		f.doubtful = volume_is_doubtful(n, v);
 		f.user = volume_user_node(&n->sets, v);
 		f.other_up = member_alive(n->member, volume_other_node(v, f.self));
+		f.other_is_0_3 = volume_node_is_0_3(n, volume_other_node(v, f.self));
+		f.compared = l->compared_end == v->verification.position + VOLUME_VERIFY_CHUNK_BYTES;
 		add_migration(l, v, &f);
 	}
 	return f;
@@ -104,6 +117,21 @@ bool volumes_any_mounted(struct netd *n)
 	kddm_for_each(n->sets.volumes, obj)
 	{
 		if (volume_local(volume_of(obj), &f) && f.mounted)
+			return true;
+	}
+	return false;
+}
+
+bool volumes_any_comparing(void)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(volumes.netd->sets.volumes, obj)
+	{
+		const struct volume_value *v = volume_of(obj);
+
+		if (v->owner.node == member_self(volumes.netd->member) && v->verification.cause &&
+		    v->phase == VOLUME_MIRRORED && !volume_node_is_0_3(volumes.netd, v->mirror.node))
 			return true;
 	}
 	return false;
@@ -142,7 +170,8 @@ static void add_local(struct netd *n, const struct kddm_object *obj)
 	const uint32_t self = member_self(n->member);
 
 	if ((volume_copy_on(v, self) || volume_is_former(v, self)) &&
-	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !configured_id(v->number))))
+	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !l->publishes && !l->watch.watcher &&
+		    !configured_id(v->number))))
 		l = reset_local(n, v->number, v->id);
 	if (l && l->id == v->id)
 		objects_name(obj, l->name);
@@ -156,61 +185,51 @@ static void check_predecessor(struct volume_local *l)
 		l->activity = VOLUME_IDLE;
 }
 
-/* Progress is published only for a long resynchronization, and at intervals. */
-static bool publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+static void act(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
 {
-	struct volume_value v = *volume_of(obj);
-	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
-	struct volume_report report = l->report;
-	const uint64_t now = uv_now(l->netd->loop);
+	const struct volume_value *v = volume_of(obj);
 
-	report.used_percent = own == &v.owner ? report.used_percent ?: own->report.used_percent : 0;
-	if (own == &v.owner && f->drbd.link == DRBD_SYNCING && f->drbd.unsynced_bytes <= v.bytes)
-		report.synced_percent =
-			now - l->reported_ms < PROGRESS_MS
-				? own->report.synced_percent
-				: (uint8_t)((v.bytes - f->drbd.unsynced_bytes) * 100 / v.bytes);
-	if (!*report.error && own == &v.owner && f->other_up && l->session.timeouts >= TIMEOUTS_REPORTED)
-		snprintf(report.error, sizeof(report.error),
-			 "the mirror is unreachable; allow ESP and TCP port %u between the nodes", v.number);
-	if (!memcmp(&own->report, &report, sizeof(report)))
-		return false;
-	own->report = report;
-	volume_propose(l, obj, &v);
-	return true;
-}
-
-/* A deleted volume has no owner, so that report is free for the first node that cannot erase its copy. */
-static void publish_erase_error(struct volume_local *l, const struct kddm_object *obj)
-{
-	struct volume_value v = *volume_of(obj);
-
-	if (v.phase != VOLUME_DELETING || !*l->report.error || *v.owner.report.error)
+	if (volume_begin(l, volume_next_step(v, f), f) || !v)
 		return;
-	snprintf(v.owner.report.error, sizeof(v.owner.report.error), "%.63s: %.155s",
-		 member_self_name(l->netd->member), l->report.error);
-	volume_propose(l, obj, &v);
+	if (volume_is_former(v, f->self))
+		volume_publish_erase_error(l, obj);
+	if (v->owner.node != f->self)
+		l->report.used_percent = 0;
+	if (!volume_copy_on(v, f->self) || f->migration || volume_publish(l, obj, f))
+		return;
+	if (v->owner.node == f->self && !f->target) {
+		volume_measure(l, v);
+		volume_repair(l, v);
+	}
 }
 
+static bool changes_devices(const struct volume_local *l)
+{
+	return l->activity == VOLUME_RUNS && (l->step == VOLUME_ATTACH || l->step == VOLUME_DETACH);
+}
+
+/* A copy is also watched while a step runs, because that step may be waiting for a disk that hangs. */
 static void examine(struct volume_local *l, const struct drbd_state *drbd)
 {
 	const struct kddm_object *obj = volume_record(l);
 	const struct volume_value *v = volume_of(obj);
-	const struct volume_facts f = facts_of(l, v, drbd);
-	const enum volume_step step = volume_next_step(v, &f);
+	const bool is_attached = drbd->disk > DRBD_DISKLESS && configured_id(l->number) == l->id &&
+				 !changes_devices(l);
+	struct volume_facts f;
 
-	if (volume_begin(l, step, &f) || !v)
-		return;
-	if (volume_is_former(v, f.self))
-		publish_erase_error(l, obj);
-	if (!volume_copy_on(v, f.self) || f.migration || publish(l, obj, &f))
-		return;
-	if (v->owner.node != f.self) {
-		l->report.used_percent = 0;
-	} else if (!f.target) {
-		volume_measure(l, v);
-		volume_repair(l, v);
-	}
+	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
+		volume_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
+	if (is_attached)
+		volume_session_adopt(l);
+	volume_watch_update(l, v, is_attached && !l->report.failed);
+	f = facts_of(l, v, drbd);
+	if (v && volume_copy_on(v, f.self))
+		volume_publish_fault(l, obj, &f);
+	if (l->watch.evidence.is_aborted && l->watch.evidence.mounted && f.mounted &&
+	    l->activity == VOLUME_IDLE)
+		volume_kill_user(l, &f, "ext4 refuses writes after an error");
+	if (l->activity == VOLUME_IDLE && !l->publishes)
+		act(l, obj, &f);
 }
 
 /* ---- triggers ---- */
@@ -256,8 +275,9 @@ static void examine_all(uv_timer_t *timer)
 	if (drbd_state_read(VOLUME_FIRST, VOLUMES_MAX, states) < 0)
 		return;
 	for (int i = 0; i < VOLUMES_MAX; i++)
-		if (volumes.locals[i] && volumes.locals[i]->activity == VOLUME_IDLE)
+		if (volumes.locals[i])
 			examine(volumes.locals[i], &states[i]);
+	volume_waiters_check(n); /* with the new evidence */
 }
 
 void volumes_wake(uint64_t ms)
@@ -309,7 +329,8 @@ int volumes_start(struct netd *n)
 	for (size_t i = 0; i < sizeof(sets) / sizeof(*sets); i++)
 		err = err ?: kddm_link(sets[i], &linker, n);
 	volume_report_start(n);
-	return err ?: volume_session_start(n) ?: volume_place_start(n) ?: volume_cmd_start(n);
+	volume_cmd_start(n);
+	return err ?: volume_session_start(n) ?: volume_place_start(n) ?: volume_revert_start(n);
 }
 
 void volumes_stop(void)

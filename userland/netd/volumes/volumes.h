@@ -42,8 +42,9 @@ int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app);
 
 /* ---- placement ---- */
 
-#define VOLUME_PROBE_OP "volume-probe"
-#define VOLUME_PROBE_MS 30000
+#define VOLUME_PROBE_OP		   "volume-probe"
+#define VOLUME_PROBE_MS		   30000
+#define VOLUME_ASSUMED_BYTES_PER_S 100000000 /* a gigabit network */
 /* The request asks whether a node has room for a copy. `device` and `from` may be "". */
 json_t *volumes_probe_request(const char *name, const struct volume_value *v, const char *device,
 			      const char *from);
@@ -55,6 +56,8 @@ bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t no
 /* Returns the rows of `netctl volumes`. */
 json_t *volumes_json(struct netd *n);
 void volumes_problems(struct netd *n, json_t *list);
+/* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
+json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target);
 /* Returns true if this node has a volume mounted. */
 bool volumes_any_mounted(struct netd *n);
 /* Fails the request and returns true if a volume depends on `node`. */

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "userland/lib/kernel/disk_progress.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -14,15 +15,32 @@
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "volume_rules.h"
 #include "volumes.h"
+
+#define SEE_VOLUMES "see `netctl volumes`"
 
 enum volume_activity {
 	VOLUME_UNCHECKED, /* an ssi-volume of the previous netd may still be running */
 	VOLUME_IDLE,
 	VOLUME_RUNS,	 /* ssi-volume */
 	VOLUME_PROPOSES, /* a change to the record */
+};
+
+/* What this node knows about the soundness of its attached copy. */
+struct volume_watch {
+	struct child *watcher;
+	uint64_t started_ms, bytes;	 /* of the watcher */
+	struct volume_evidence evidence; /* valid if `examined` */
+	bool examined, is_fresh;	 /* `is_fresh`: the evidence is from the latest watcher */
+	bool hangs;
+	uint64_t sampled_ms;
+	struct {
+		struct disk_progress progress;
+		uint64_t waits_since_ms[DISK_DIRECTIONS]; /* 0: no request is waiting */
+	} disks[2];
 };
 
 /* This node's copy of a volume. The object is never freed, but is reused for the next volume with its number. */
@@ -36,14 +54,20 @@ struct volume_local {
 	uint64_t version;
 	enum volume_step delayed_step; /* has failed, and is not repeated before `retry_ms` */
 	uint64_t retry_ms, delay_ms;
-	bool isolated;
+	bool isolated, tried, publishes;
+	uint64_t compared_end; /* of the chunk whose comparison has begun in this session, or 0 */
+	uint64_t fsck_ms;      /* as in the record */
+	char damage[VOLUME_REASON_SIZE];
+	struct volume_watch watch;
 	uint64_t arrival; /* the ID of the migration whose source has finished writing */
 	struct volume_report report;
-	uint64_t reported_ms, measured_ms, surveyed_ms;
+	uint64_t reported_ms, generation_ms, measured_ms;
+	uint64_t survey_ms; /* the earliest time of the next search for a mirror's node */
 	struct {
 		uint64_t offer;
 		struct volume_ends ends;
 		char secret[VOLUME_SECRET_SIZE];
+		bool sha256, is_filtered;
 		uint64_t begun_ms;		 /* 0 unless the handshake is awaited */
 		uint64_t linked_ms;		 /* when the link was last seen up, or the session began */
 		unsigned int timeouts, refusals; /* consecutive sessions that ended in this way */
@@ -58,11 +82,38 @@ void volumes_wake(uint64_t ms);
 struct volume_local *volume_local(const struct volume_value *v, struct volume_facts *f);
 /* Returns the record of the copy's volume, or NULL. */
 const struct kddm_object *volume_record(const struct volume_local *l);
+/* Returns true if this node is the owner of a volume whose verification is running. */
+bool volumes_any_comparing(void);
 /* Reads the migration of the application that uses the volume. */
 bool volume_move(struct netd *n, const struct volume_value *v, struct move_value *m);
 
+/* ---- volume_watch.c ---- */
+
+/* Keeps a watcher running for an attached copy, and updates `l->watch` and `l->damage`. `v` may be NULL. */
+void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached);
+/* Ends the watcher. The next one examines the copy again. */
+void volume_watch_stop(struct volume_local *l);
+enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own);
+void volume_set_damage(struct volume_local *l, const char *why);
+
+/* ---- volume_publish.c ---- */
+
+/* Returns true if it has proposed a change to the record. */
+bool volume_publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f);
+/* Also works while a step or a migration is in progress, which may be waiting for the same disk. */
+void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj,
+			  const struct volume_facts *f);
+void volume_publish_erase_error(struct volume_local *l, const struct kddm_object *obj);
+
 /* ---- volume_steps.c ---- */
 
+struct volume_order volume_order_of(const struct volume_local *l, const struct volume_value *v,
+				    enum volume_step step);
+/* Starts ssi-volume with an order in memory, outside the sequence of steps. Returns 0 or -errno. */
+struct spawn;
+int volume_spawn(struct netd *n, const struct volume_order *order, struct spawn how, struct child **child);
+/* Makes the copy count as failed, so that it is detached and attached again. */
+void volume_disk_failed(struct volume_local *l, const char *why);
 /* Returns the locked order file, or -errno while ssi-volume runs. */
 int volume_lock(uint32_t number);
 /* Returns false if the step has failed too recently. */
@@ -83,6 +134,8 @@ int volume_session_start(struct netd *n);
 void volume_session_offer(struct volume_local *l, const struct volume_value *v);
 /* Counts a session that ends before its handshake. */
 void volume_session_end(struct volume_local *l, const struct volume_facts *f);
+/* Filters the plaintext of a session that an earlier netd has begun. */
+void volume_session_adopt(struct volume_local *l);
 uint64_t volume_random_id(void);
 
 /* ---- volume_apps.c ---- */
@@ -90,23 +143,29 @@ uint64_t volume_random_id(void);
 bool volume_app_runs(struct netd *n, const char *app);
 void volume_waiters_check(struct netd *n);
 /* Kills the application that has mounted the copy, unless a migration has made sure that it never runs. */
-void volume_kill_user(struct volume_local *l, const struct volume_facts *f);
+void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why);
 void volume_measure(struct volume_local *l, const struct volume_value *v);
 
 /* ---- volume_place.c ---- */
 
 int volume_place_start(struct netd *n);
 /* Returns the best node for a further copy among the answers to a probe, or 0. */
-uint32_t volume_best_node(struct netd *n, const struct volume_value *v, json_t *answers);
-/* Lets the owner replace a mirror that has been unusable for too long. */
+uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_value *v, json_t *answers);
+/* Says whether the application or service that uses the volume could start on `node`. */
+enum rules_verdict volume_node_verdict(struct netd *n, const char *name, const struct volume_value *v,
+				       uint32_t node);
+/* Lets the owner replace a mirror that has been unusable for too long, or on which its user may not start. */
 void volume_repair(struct volume_local *l, const struct volume_value *v);
 /* Lets the leader stop waiting for nodes that have left the cluster to erase their copies. */
 void volume_forget_left_nodes(struct netd *n);
 
-/* ---- volume_cmd.c, volume_report.c ---- */
+/* ---- volume_cmd.c, volume_revert.c, volume_report.c ---- */
 
-int volume_cmd_start(struct netd *n);
+void volume_cmd_start(struct netd *n);
+int volume_revert_start(struct netd *n);
 void volume_report_start(struct netd *n);
+/* Says for how long the volume is without its mirror if `bytes` have to be compared. */
+json_t *volume_exposure_notice(uint64_t bytes);
 
 static inline uint64_t volume_generation(struct netd *n)
 {
@@ -120,6 +179,11 @@ static inline uint64_t volume_generation(struct netd *n)
 static inline bool volume_is_doubtful(struct netd *n, const struct volume_value *v)
 {
 	return v->phase != VOLUME_DELETING && v->generation != volume_generation(n);
+}
+
+static inline bool volume_node_is_0_3(struct netd *n, uint32_t node)
+{
+	return node && !member_has_level(n->member, node, LEVEL_0_4);
 }
 
 static inline bool volume_copy_usable(struct netd *n, const struct volume_copy *c)

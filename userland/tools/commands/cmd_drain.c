@@ -24,6 +24,8 @@ static void print_progress(struct netctl *c, json_t *event)
 	else
 		fprintf(stderr, "  %s %s, %lld left\n", field_or_dash(event, "app"),
 			strcmp(what, "moved") ? what : "migrated", left);
+	if (field_string(event, "notice"))
+		fprintf(stderr, "  note: %s\n", field_text(event, "notice"));
 }
 
 /* The other notes of a migration were known beforehand, and `migrate --dry-run` shows them. */

@@ -141,6 +141,8 @@ static void print_progress(struct netctl *c, json_t *event)
 		return;
 	}
 	snprintf(last, sizeof(last), "%s", step ?: "");
+	if (field_string(event, "notice"))
+		fprintf(stderr, "  note: %s\n", field_text(event, "notice"));
 	if (json_is_number(bytes)) {
 		print_bytes(json_number_value(bytes), done, sizeof(done));
 		print_bytes(json_number_value(of), all, sizeof(all));

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -188,6 +189,23 @@ static int read_stored(const struct netctl *c, json_t **rows)
 					 NULL, rows);
 }
 
+static void announce_new_mirror(json_t *request)
+{
+	json_auto_t *args = json_pack("{sO* sO*}", "volume",
+				      json_object_get(json_object_get(request, "definition"), "volume"),
+				      "rules", json_object_get(request, "rules"));
+	json_auto_t *answer = NULL;
+	const char *notice;
+
+	if (!field_string(args, "volume"))
+		return;
+	netdclient_call("volume-notice", args, NULL, NULL, &answer);
+	notice = field_string(json_array_get(json_object_get(answer, "result"), 0), "notice");
+	if (notice)
+		fprintf(stderr, "note: --nodes excludes a copy of volume %s, which will be replaced; %s\n",
+			field_text(args, "volume"), notice);
+}
+
 /* The difference is printed first, because the restart may take long or fail. */
 static int add(struct netctl *c, json_t *args, json_t *old)
 {
@@ -199,6 +217,7 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	if (!c->json && !c->take) {
 		service_print_lines(difference);
 		fflush(stdout);
+		announce_new_mirror(args);
 	}
 	if (c->take) /* for `netctl -f` */
 		json_object_update_new(args, service_file_request(old, difference));

@@ -40,6 +40,23 @@ static char *used_text(json_t *row)
 		       : NULL;
 }
 
+static char *verified_text(json_t *row)
+{
+	json_t *check = json_object_get(row, "verification");
+	char age[32], bytes[32], *text = NULL;
+	int length = -1;
+
+	print_age(field_text(check, "ended"), age, sizeof(age));
+	print_bytes(field_number(check, "repaired_bytes"), bytes, sizeof(bytes));
+	if (json_is_integer(json_object_get(check, "percent")))
+		length = asprintf(&text, "running, %d%%", (int)field_int(check, "percent"));
+	else if (field_int(check, "repaired_bytes"))
+		length = asprintf(&text, "%s ago, %s repaired", age, bytes);
+	else if (field_int(check, "results"))
+		length = asprintf(&text, "%s ago, equal", age);
+	return length > 0 ? text : NULL;
+}
+
 static const struct table_column columns[] = {
 	{"VOLUME", "volume", TABLE_BOLD},
 	{"STATE", "state", TABLE_STATE},
@@ -48,6 +65,8 @@ static const struct table_column columns[] = {
 	{"APP", "app"},
 	{"OWNER", "owner"},
 	{"COPIES", "copies", 0, copies_text},
+	{"VERIFIED", "verification", TABLE_HIDE, verified_text},
+	{"FSCK", "fsck", TABLE_AGE | TABLE_HIDE},
 	{"PROBLEM", "problem", TABLE_HIDE},
 };
 
@@ -79,15 +98,22 @@ static int read_row(struct netctl *c, json_t **row)
 	return r;
 }
 
+static bool is_verifying(const struct netctl *c, json_t *row)
+{
+	return c->command == &cmd_volume_verify &&
+	       json_is_integer(json_object_get(json_object_get(row, "verification"), "percent"));
+}
+
 /* A problem must last for a while, because it may be that of the copy that is being replaced. */
 static int await_copies(struct netctl *c, json_t **row)
 {
 	_free_ char *shown = NULL;
 	int r, troubled = 0;
 
-	for (int polls = 1; !(r = read_row(c, row)) && *row && !field_equals(*row, "state", "healthy");
+	for (int polls = 1; !(r = read_row(c, row)) && *row &&
+			    (!field_equals(*row, "state", "healthy") || is_verifying(c, *row));
 	     polls++) {
-		_free_ char *text = copies_text(*row);
+		_free_ char *text = is_verifying(c, *row) ? verified_text(*row) : copies_text(*row);
 
 		troubled = field_string(*row, "problem") ? troubled + 1 : 0;
 		if (troubled > 2 * PROGRESS_POLLS)
@@ -200,17 +226,61 @@ static int run_create(struct netctl *c)
 	return change(c, "volume-create", json_incref(args), "was created");
 }
 
+/* netd of release 0.3 also knows the dry run, but has no notice. */
+static int announce_and_change(struct netctl *c, const char *cmd, json_t *args, const char *done)
+{
+	json_t *trial = json_copy(args);
+	json_auto_t *plan = NULL;
+	int r;
+
+	json_object_set_new(trial, "dry_run", json_true());
+	r = request(c, cmd, trial, &plan);
+	if (r) {
+		json_decref(args);
+		return r;
+	}
+	if (!c->json && field_string(json_array_get(plan, 0), "notice"))
+		fprintf(stderr, "note: %s\n", field_text(json_array_get(plan, 0), "notice"));
+	return change(c, cmd, args, done);
+}
+
 static int run_grow(struct netctl *c)
 {
 	json_t *args = size_args(c);
 
-	return args ? change(c, "volume-grow", args, "has grown") : EXIT_USAGE;
+	return args ? announce_and_change(c, "volume-grow", args, "has grown") : EXIT_USAGE;
 }
 
 static int run_move(struct netctl *c)
 {
-	return change(c, "volume-move", json_pack("{ss ss}", "from", c->arg[1], "to", c->arg[2]),
-		      "was moved");
+	return announce_and_change(c, "volume-move", json_pack("{ss ss}", "from", c->arg[1], "to", c->arg[2]),
+				   "was moved");
+}
+
+static int run_verify(struct netctl *c)
+{
+	json_auto_t *result = NULL, *row = NULL;
+	int r = request(c, "volume-verify", json_object(), &result) ?: await_copies(c, &row);
+	json_t *repaired = json_object_get(json_object_get(row, "verification"), "repaired_bytes");
+	char bytes[32];
+
+	if (r)
+		return r;
+	if (field_string(row, "problem"))
+		return report_problem(c, row, false);
+	if (!json_is_integer(repaired))
+		return print_error(EXIT_FAILED, "see `netctl volumes`, and repeat the command",
+				   "volume %s: the verification has ended without a result", c->arg[0]);
+	json_object_set(json_array_get(result, 0), "repaired_bytes", repaired);
+	if (netctl_json(c, result))
+		return EXIT_OK;
+	print_bytes(json_number_value(repaired), bytes, sizeof(bytes));
+	if (json_integer_value(repaired))
+		printf("volume %s: the copies differed in %s, and the mirror was repaired\n", c->arg[0],
+		       bytes);
+	else
+		printf("volume %s: the copies are equal\n", c->arg[0]);
+	return EXIT_OK;
 }
 
 /* ---- commands that destroy data ---- */
@@ -298,6 +368,13 @@ const struct netctl_command cmd_volume_move = {
 		 {.value = "FROM", .kind = VALUE_NODE},
 		 {.value = "TO[:DEVICE]", .kind = VALUE_TEXT}},
 	.run = run_move,
+};
+
+const struct netctl_command cmd_volume_verify = {
+	.name = "volume verify",
+	.summary = "compare the copies of a volume, and repair the mirror",
+	.args = {NAME_ARG},
+	.run = run_verify,
 };
 
 const struct netctl_command cmd_volume_revert = {

@@ -113,6 +113,26 @@ void nft_add_rule(struct nft_batch *b, const char *chain)
 	b->expressions = mnl_attr_nest_start(b->nlh, NFTA_RULE_EXPRESSIONS);
 }
 
+void nft_add_set(struct nft_batch *b, const char *set, size_t key_len)
+{
+	mnl_attr_put_strz(nft_message(b, NFT_MSG_NEWSET, NLM_F_CREATE), NFTA_SET_NAME, set);
+	put_be32(b, NFTA_SET_KEY_LEN, (uint32_t)key_len);
+	put_be32(b, NFTA_SET_ID, (uint32_t)b->len); /* required, and unique within the batch */
+}
+
+void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len)
+{
+	struct nlmsghdr *nlh = nft_message(b, NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+	struct nlattr *list, *element;
+
+	mnl_attr_put_strz(nlh, NFTA_SET_ELEM_LIST_SET, set);
+	list = mnl_attr_nest_start(nlh, NFTA_SET_ELEM_LIST_ELEMENTS);
+	element = mnl_attr_nest_start(nlh, NFTA_LIST_ELEM);
+	put_value(b, NFTA_SET_ELEM_KEY, key, key_len);
+	mnl_attr_nest_end(nlh, element);
+	mnl_attr_nest_end(nlh, list);
+}
+
 /* ---- expressions: nested attributes with a name and data ---- */
 
 struct expression {
@@ -146,14 +166,33 @@ void nft_load_meta(struct nft_batch *b, enum nft_meta_keys key)
 	put_be32(b, NFTA_META_KEY, key);
 }
 
-void nft_load_header(struct nft_batch *b, size_t offset, size_t len)
+static void load_payload(struct nft_batch *b, uint32_t to, uint32_t base, size_t offset, size_t len)
 {
 	EXPRESSION(b, "payload");
 
-	put_be32(b, NFTA_PAYLOAD_DREG, NFT_REG_1);
-	put_be32(b, NFTA_PAYLOAD_BASE, NFT_PAYLOAD_NETWORK_HEADER);
+	put_be32(b, NFTA_PAYLOAD_DREG, to);
+	put_be32(b, NFTA_PAYLOAD_BASE, base);
 	put_be32(b, NFTA_PAYLOAD_OFFSET, (uint32_t)offset);
 	put_be32(b, NFTA_PAYLOAD_LEN, (uint32_t)len);
+}
+
+void nft_load_header(struct nft_batch *b, size_t offset, size_t len)
+{
+	load_payload(b, NFT_REG_1, NFT_PAYLOAD_NETWORK_HEADER, offset, len);
+}
+
+void nft_append_transport(struct nft_batch *b, size_t used, size_t offset, size_t len)
+{
+	load_payload(b, NFT_REG32_00 + (uint32_t)used / NFT_REG32_SIZE, NFT_PAYLOAD_TRANSPORT_HEADER, offset,
+		     len);
+}
+
+void nft_load_route_ipsec(struct nft_batch *b)
+{
+	EXPRESSION(b, "rt");
+
+	put_be32(b, NFTA_RT_DREG, NFT_REG_1);
+	put_be32(b, NFTA_RT_KEY, NFT_RT_XFRM);
 }
 
 void nft_load_value(struct nft_batch *b, const void *value, size_t len)
@@ -193,6 +232,14 @@ void nft_compare_range(struct nft_batch *b, const void *first, const void *last,
 	put_be32(b, NFTA_RANGE_OP, NFT_RANGE_EQ);
 	put_value(b, NFTA_RANGE_FROM_DATA, first, len);
 	put_value(b, NFTA_RANGE_TO_DATA, last, len);
+}
+
+void nft_lookup(struct nft_batch *b, const char *set)
+{
+	EXPRESSION(b, "lookup");
+
+	put_be32(b, NFTA_LOOKUP_SREG, NFT_REG_1);
+	mnl_attr_put_strz(b->nlh, NFTA_LOOKUP_SET, set);
 }
 
 void nft_statement(struct nft_batch *b, const char *name)

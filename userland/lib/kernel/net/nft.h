@@ -47,14 +47,22 @@ void nft_delete_table(struct nft_batch *b);
 /* Creates the chain with the policy "accept", or removes its rules if it exists. */
 void nft_empty_chain(struct nft_batch *b, const struct nft_chain *chain);
 void nft_add_rule(struct nft_batch *b, const char *chain);
+/* A set's keys have `key_len` bytes, and each of their fields is padded to four bytes. */
+void nft_add_set(struct nft_batch *b, const char *set, size_t key_len);
+void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len);
 
 void nft_load_meta(struct nft_batch *b, enum nft_meta_keys key);
 /* `offset` counts from the network header. */
 void nft_load_header(struct nft_batch *b, size_t offset, size_t len);
+/* Loads a field of the transport header behind the first `used` bytes of the register. */
+void nft_append_transport(struct nft_batch *b, size_t used, size_t offset, size_t len);
+/* Loads one byte, which is 1 if IPsec will encrypt the outgoing packet. */
+void nft_load_route_ipsec(struct nft_batch *b);
 void nft_load_value(struct nft_batch *b, const void *value, size_t len);
 void nft_mask(struct nft_batch *b, const void *mask, size_t len); /* at most 16 bytes */
 void nft_compare(struct nft_batch *b, enum nft_cmp_ops op, const void *value, size_t len);
 void nft_compare_range(struct nft_batch *b, const void *first, const void *last, size_t len);
+void nft_lookup(struct nft_batch *b, const char *set);
 /* Adds a statement without parameters, such as "counter" or "notrack". */
 void nft_statement(struct nft_batch *b, const char *name);
 /* Translates the source to the loaded address. */

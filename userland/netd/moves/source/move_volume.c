@@ -7,8 +7,6 @@
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/volumes/volumes.h"
 
-#define ASSUMED_BYTES_PER_S 100000000
-
 static const struct volume_value *volume_of_source(struct move_source *s)
 {
 	return volume_of(volume_of_app(&s->netd->sets, s->app));
@@ -78,7 +76,7 @@ static bool on_room(void *arg, json_t *answer)
 	print_bytes((double)v->bytes, size, sizeof(size));
 	snprintf(text, sizeof(text),
 		 "%s would first get a copy of the volume: up to %s, or %llu s at 100 MB/s%s",
-		 move_source_target(s), size, (unsigned long long)v->bytes / ASSUMED_BYTES_PER_S + 1,
+		 move_source_target(s), size, (unsigned long long)v->bytes / VOLUME_ASSUMED_BYTES_PER_S + 1,
 		 v->mirror.node ? "; that copy replaces the mirror, so only one copy is current meanwhile"
 				: "");
 	note(s, text,

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Writes what this node knows about its copy to the record. */
+#include <sys/param.h>
+
+#include "volumes_int.h"
+
+#define PROGRESS_MS	  2000
+#define GENERATION_MS	  5000
+#define GENERATION_GAP_MS 100 /* for each volume, which limits the load on the cluster's log */
+#define TIMEOUTS_REPORTED 2   /* the bulk network and the cluster's network have both been tried */
+
+static void set_reason(struct volume_report *report, enum volume_fault fault, const char *why)
+{
+	report->failed = fault;
+	memset(report->error, 0, sizeof(report->error)); /* reports are compared as a whole */
+	snprintf(report->error, sizeof(report->error), "%s", why);
+}
+
+/* Returns false if the copy neither hangs nor is damaged. */
+static bool add_fault(const struct volume_local *l, const struct volume_copy *own,
+		      struct volume_report *report)
+{
+	if (own->bytes && own->report.failed == COPY_DAMAGED)
+		*report = own->report;
+	else if (*l->damage)
+		set_reason(report, COPY_DAMAGED, l->damage);
+	else if (l->watch.hangs)
+		set_reason(report, COPY_HANGS, "the disk hangs");
+	else
+		return false;
+	return true;
+}
+
+static void add_owner_problem(const struct volume_local *l, const struct volume_facts *f,
+			      struct volume_report *report)
+{
+	if (*report->error)
+		report->failed |= l->delayed_step == VOLUME_TRY_MOUNT;
+	else if (f->other_up && l->session.timeouts >= TIMEOUTS_REPORTED)
+		snprintf(report->error, sizeof(report->error),
+			 "the mirror is unreachable; allow ESP and TCP port %u between the nodes", l->number);
+	else if (f->has_errors)
+		set_reason(report, COPY_WORKS,
+			   "ext4 has found an error; the file system is checked before the next start");
+	else if (l->watch.evidence.unlinked && volume_of(volume_record(l))->phase == VOLUME_ALONE)
+		set_reason(report, COPY_WORKS,
+			   "a file of the only current copy was deleted; do not restart this node");
+}
+
+/* Progress is published only for a long resynchronization, and at intervals. */
+static void add_owner_figures(const struct volume_local *l, const struct volume_value *v,
+			      const struct volume_facts *f, struct volume_report *report)
+{
+	report->used_percent = report->used_percent ?: v->owner.report.used_percent;
+	if (f->drbd.link == DRBD_SYNCING && f->drbd.unsynced_bytes <= v->bytes)
+		report->synced_percent =
+			uv_now(l->netd->loop) - l->reported_ms < PROGRESS_MS
+				? v->owner.report.synced_percent
+				: (uint8_t)((v->bytes - f->drbd.unsynced_bytes) * 100 / v->bytes);
+}
+
+static void add_evidence(struct volume_local *l, struct volume_copy *own)
+{
+	const uint64_t now = uv_now(l->netd->loop);
+	const uint64_t interval_ms =
+		MAX(GENERATION_MS, GENERATION_GAP_MS * kddm_count(l->netd->sets.volumes));
+
+	own->synchronous = l->watch.evidence.synchronous;
+	if (l->watch.evidence.generation > own->generation &&
+	    (!own->generation || now - l->generation_ms >= interval_ms)) {
+		own->generation = l->watch.evidence.generation;
+		l->generation_ms = now;
+	}
+}
+
+static void schedule_verification(struct netd *n, struct volume_value *v, const struct volume_facts *f)
+{
+	const uint64_t interval_ms = member_setting_uint(n->member, "volume_verify_ms");
+
+	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause && !f->other_is_0_3 &&
+	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms && !volumes_any_comparing())
+		volume_verify(v, VERIFY_SCHEDULED);
+}
+
+bool volume_publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+{
+	struct volume_value v = *volume_of(obj);
+	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
+	struct volume_report report = l->report;
+
+	if (own == &v.owner) {
+		add_owner_problem(l, f, &report);
+		add_owner_figures(l, &v, f, &report);
+		schedule_verification(l->netd, &v, f);
+		v.fsck_ms = MAX(v.fsck_ms, l->fsck_ms);
+	}
+	if (!add_fault(l, own, &report) && l->watch.examined)
+		add_evidence(l, own);
+	own->report = report;
+	if (!memcmp(&v, volume_of(obj), sizeof(v)))
+		return false;
+	volume_propose(l, obj, &v);
+	return true;
+}
+
+static void on_fault_published(void *arg, const struct kddm_result *result)
+{
+	((struct volume_local *)arg)->publishes = false;
+	volumes_wake(result->status ? PROGRESS_MS : 0);
+}
+
+void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+{
+	struct volume_value v = *volume_of(obj);
+	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
+	const uint8_t before = own->report.failed;
+
+	if (l->publishes || !add_fault(l, own, &own->report) || own->report.failed == before)
+		return;
+	l->publishes = true;
+	volume_submit(l->netd, obj, &v, on_fault_published, l);
+}
+
+/* A deleted volume has no owner, so that report is free for the first node that cannot erase its copy. */
+void volume_publish_erase_error(struct volume_local *l, const struct kddm_object *obj)
+{
+	struct volume_value v = *volume_of(obj);
+
+	if (v.phase != VOLUME_DELETING || !*l->report.error || *v.owner.report.error)
+		return;
+	snprintf(v.owner.report.error, sizeof(v.owner.report.error), "%.63s: %.155s",
+		 member_self_name(l->netd->member), l->report.error);
+	volume_propose(l, obj, &v);
+}

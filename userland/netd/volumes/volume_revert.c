@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: GPL-2.0
+/* `netctl volume revert`. Only the node of the remaining copy knows whether that copy is complete, so that node decides. */
+#include "userland/netd/apps/ask.h"
+#include "volumes_int.h"
+
+#define REVERT_OP "volume-revert"
+
+struct revert {
+	struct peer_call *call;
+	json_t *result;
+	struct volume_local *local;
+};
+
+/* The operator may prefer the owner's older snapshot to a mirror that is stale too. */
+static bool has_current_copy(struct netd *n, const struct volume_value *v, const struct volume_facts *f)
+{
+	if (f->health == HEALTH_DAMAGED && v->owner.node == f->self && v->phase != VOLUME_MIRRORED)
+		return false;
+	return volume_copy_usable(n, v->owner.node == f->self ? &v->mirror : &v->owner) || f->drbd.primary ||
+	       (v->phase == VOLUME_MIRRORED && f->drbd.disk == DRBD_UP_TO_DATE &&
+		f->health != HEALTH_DAMAGED);
+}
+
+static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
+{
+	struct volume_facts f;
+	const struct volume_local *l = volume_local(v, &f);
+	const struct volume_copy *own = l ? volume_copy_on(v, f.self) : NULL;
+
+	if (!own || l->activity != VOLUME_IDLE)
+		return answer_error("try again", "the copy on %s is not ready", member_self_name(n->member));
+	if (!f.doubtful && has_current_copy(n, v, &f))
+		return answer_error(SEE_VOLUMES,
+				    "a current copy is available, so nothing has to be given up");
+	if (own->bytes && f.drbd.disk >= DRBD_OUTDATED && f.drbd.link != DRBD_SYNCING)
+		return NULL;
+	if (v->former[0])
+		return answer_error(
+			"bring the other node back, or save that image before you delete the volume",
+			"the copy on %s is incomplete; %s still has an earlier copy in " VOLUME_STATE_DIR,
+			member_self_name(n->member), member_name(n->member, v->former[0]));
+	return answer_error("bring the other node back, or delete the volume and restore a backup",
+			    "the copy on %s is incomplete", member_self_name(n->member));
+}
+
+static void on_reverted(void *arg, const struct kddm_result *result)
+{
+	_free_ struct revert *revert = arg;
+	json_auto_t *done = revert->result;
+	const int err = kddm_result_error(result);
+
+	if (!err && *revert->local->damage) {
+		*revert->local->damage = '\0';
+		volume_watch_stop(revert->local);
+	}
+	peer_call_answer(revert->call,
+			 err ? answer_error("try again", "%s", answer_why(err, NULL)) : json_incref(done));
+}
+
+static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
+	const uint32_t self = member_self(n->member);
+	json_t *answer = refuse_revert(n, volume_of(obj));
+	struct revert *revert;
+	struct volume_value v;
+
+	if (!answer) {
+		v = *volume_of(obj);
+		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
+				   member_self_name(n->member), "from",
+				   member_name(n->member, volume_other_node(&v, self)), "since",
+				   ctl_time(v.owner.node == self || v.phase == VOLUME_MIRRORED ? 0
+											       : v.since_ms));
+	}
+	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
+		peer_call_answer(call, answer);
+		return;
+	}
+	volume_give(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
+	v.generation = volume_generation(n);
+	volume_recreate_mirror(&v); /* DRBD would take that copy for the newer one */
+	v.owner.report = (struct volume_report){0};
+	v.owner.generation = 0;
+	revert = must(malloc(sizeof(*revert)));
+	*revert = (struct revert){call, answer, volume_local(&v, &(struct volume_facts){0})};
+	volume_submit(n, obj, &v, on_reverted, revert);
+}
+
+static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+	const char *named = field_string(args, "node");
+	uint32_t nodes[2], count = 0;
+
+	for (int i = 0; v && i < 2; i++) {
+		const struct volume_copy *copy = i ? &v->mirror : &v->owner;
+		const bool is_damaged = copy->report.failed == COPY_DAMAGED &&
+					member_alive(n->member, copy->node);
+
+		if (named ? copy->node == member_find(n->member, named) &&
+				    (is_damaged || volume_copy_usable(n, copy))
+			  : volume_copy_usable(n, copy))
+			nodes[count++] = copy->node;
+	}
+	if (!count)
+		ctl_fail(r, CTL_FAILED, "start or repair a node that has a copy; " SEE_VOLUMES,
+			 "%s has no usable copy of volume %s", named ?: "the cluster",
+			 field_text(args, "volume"));
+	else if (count > 1 && volume_is_doubtful(n, v))
+		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
+			 "either copy may be the current one");
+	else
+		ask_node(n, r, nodes[0], REVERT_OP, json_incref(args), ASK_MS);
+}
+
+int volume_revert_start(struct netd *n)
+{
+	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
+	return peer_handle(n->peers, REVERT_OP, peer_revert, n);
+}

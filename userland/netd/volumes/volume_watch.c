@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Collects the evidence that an attached copy is sound. A watcher process reads the copy (volume/evidence.c). The watcher
+ * blocks if the disk hangs, so netd itself follows the progress of the devices. DRBD's own disk timeout is not used,
+ * because the kernel panics if an aborted request completes later.
+ */
+#include <fcntl.h>
+#include <sys/param.h>
+
+#include "userland/netd/host/spawn.h"
+#include "volumes_int.h"
+
+#define RESTART_MS 1000
+#define FIRST_MS   10 /* between the checks for the first evidence, during the first second */
+#define SAMPLE_MS  200
+
+/* ---- the watcher ---- */
+
+static void on_watcher_exit(void *arg, const struct spawn_result *result)
+{
+	struct volume_local *l = arg;
+
+	l->watch.watcher = NULL;
+	if (l->netd->apps && result->failure)
+		log_warn("volume %s: its watcher %s", l->name, result->failure);
+}
+
+static void start_watcher(struct volume_local *l, const struct volume_value *v, uint64_t now)
+{
+	struct volume_order order = volume_order_of(l, v, VOLUME_WATCH);
+	int err;
+
+	l->watch.started_ms = now;
+	l->watch.bytes = order.bytes = order.bytes_before;
+	err = volume_spawn(l->netd, &order, (struct spawn){.done = on_watcher_exit, .arg = l},
+			   &l->watch.watcher);
+	if (err)
+		log_err("volume %s: cannot run ssi-volume: %s", l->name, strerror(-err));
+}
+
+void volume_watch_stop(struct volume_local *l)
+{
+	spawn_abandon(&l->watch.watcher);
+	unlink(volume_run_file(l->number, "evidence").path);
+	l->watch.started_ms = 0;
+	l->watch.is_fresh = l->watch.evidence.has_errors = l->watch.evidence.is_aborted = false;
+}
+
+void volume_set_damage(struct volume_local *l, const char *why)
+{
+	if (*l->damage)
+		return;
+	log_err("volume %s: %s", l->name, why);
+	snprintf(l->damage, sizeof(l->damage), "%s", why);
+}
+
+/* The only current copy is used although its files are deleted, because a detach would destroy it. */
+static void read_evidence(struct volume_local *l, const struct volume_value *v, const struct volume_copy *own)
+{
+	_close_ int fd = open(volume_run_file(l->number, "evidence").path, O_RDONLY | O_CLOEXEC);
+	struct volume_evidence e;
+
+	if (read(fd, &e, sizeof(e)) != sizeof(e))
+		return;
+	l->watch.evidence = e;
+	l->watch.examined = l->watch.is_fresh = true;
+	if (*e.damage)
+		volume_set_damage(l, e.damage);
+	else if (e.unlinked && (own != &v->owner || v->phase == VOLUME_MIRRORED))
+		volume_set_damage(l, "a file of the copy was deleted or replaced");
+	else if (e.generation < own->generation)
+		volume_set_damage(l, "the copy is older than the cluster has recorded");
+}
+
+/* ---- disks that hang ---- */
+
+/* Returns the time for which the device has had reads or writes in flight without completing one of them. */
+static uint64_t sample_disk(struct volume_watch *w, int index, uint64_t now)
+{
+	const struct disk_progress before = w->disks[index].progress, *p = &w->disks[index].progress;
+	uint64_t longest_ms = 0;
+
+	disk_progress_read(w->evidence.devices[index], &w->disks[index].progress);
+	for (int d = 0; d < DISK_DIRECTIONS; d++) {
+		uint64_t *since = &w->disks[index].waits_since_ms[d];
+
+		if (!p->in_flight[d] || !*since || p->completed[d] != before.completed[d])
+			*since = p->in_flight[d] ? now : 0;
+		longest_ms = MAX(longest_ms, *since ? now - *since : 0);
+	}
+	return longest_ms;
+}
+
+static void sample_disks(struct volume_local *l, uint64_t now)
+{
+	const uint64_t lease_ms = member_setting_uint(l->netd->member, "lease_ms");
+	const uint64_t data_ms = sample_disk(&l->watch, 0, now), meta_ms = sample_disk(&l->watch, 1, now);
+	const uint64_t waited_ms = MAX(data_ms, meta_ms);
+
+	if (l->watch.hangs != (waited_ms >= lease_ms))
+		log_warn("volume %s: the disk %s", l->name, l->watch.hangs ? "works again" : "hangs");
+	l->watch.hangs = waited_ms >= lease_ms;
+	l->watch.sampled_ms = now;
+	if (waited_ms && !l->watch.hangs)
+		volumes_wake(MAX(lease_ms - waited_ms, SAMPLE_MS));
+}
+
+void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached)
+{
+	const struct volume_copy *own = v ? volume_copy_on(v, member_self(l->netd->member)) : NULL;
+	const uint64_t now = uv_now(l->netd->loop);
+	struct volume_watch *w = &l->watch;
+
+	if (!own || !own->bytes)
+		*l->damage = '\0';
+	if (!own || !own->bytes || !is_attached) {
+		spawn_abandon(&w->watcher);
+		*w = (struct volume_watch){0};
+		return;
+	}
+	if (w->watcher && w->bytes != own->bytes)
+		volume_watch_stop(l);
+	if (!w->watcher && !*l->damage && (!w->started_ms || now - w->started_ms >= RESTART_MS))
+		start_watcher(l, v, now);
+	read_evidence(l, v, own);
+	if (!w->is_fresh && w->watcher)
+		volumes_wake(now - w->started_ms < RESTART_MS ? FIRST_MS : SAMPLE_MS);
+	if (w->examined && now - w->sampled_ms >= SAMPLE_MS)
+		sample_disks(l, now);
+}
+
+enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own)
+{
+	if (*l->damage || (own && own->report.failed == COPY_DAMAGED))
+		return HEALTH_DAMAGED;
+	return l->watch.hangs ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
+}

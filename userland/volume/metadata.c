@@ -7,6 +7,7 @@
 
 #define MAGIC_CLEAN   0x8374026b
 #define MAGIC_UNCLEAN 0x8374026c
+#define FLAGS_CURRENT 0x11 /* consistent, and was up to date */
 #define SECTOR	      512
 #define BITS_PER_PAGE (FS_BLOCK * 8ULL)
 
@@ -77,8 +78,8 @@ static bool mark_data(int meta, off_t bitmap_at, int image, uint64_t bytes)
 }
 
 /*
- * Both copies begin as inconsistent descendants of one data generation, which consists of zeros. The promotion of the
- * owner begins a newer generation, so the first handshake merges the two bitmaps instead of comparing everything.
+ * Both copies begin with one data generation, which stands for zeros. The promotion of the owner begins the next one, so the first
+ * handshake merges the two bitmaps instead of comparing everything. A forced promotion would skip a generation.
  */
 int metadata_seed(const struct volume_order *o, const char *meta)
 {
@@ -90,6 +91,7 @@ int metadata_seed(const struct volume_order *o, const char *meta)
 		return fail("cannot read %s: %m", meta);
 	s.sectors = htobe64(o->bytes / SECTOR);
 	s.current_uuid = htobe64(o->id << 1);
+	s.flags = htobe32(o->owner ? FLAGS_CURRENT : 0);
 	if (!mark_data(fd, (off_t)be32toh(s.bitmap_sector) * SECTOR, image, o->bytes) ||
 	    pwrite(fd, &s, sizeof(s), 0) != sizeof(s))
 		return fail("cannot write %s: %m", meta);

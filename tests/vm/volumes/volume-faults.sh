@@ -3,11 +3,13 @@
 # timeout: 7200
 # layer: dovecot-imapd postgresql
 # Random faults under a writing PostgreSQL and SQLite, mostly at a step of a migration. No acknowledged commit may be
-# lost, and the cluster must recover without help. SEED selects the order, and FAULTS the number.
+# lost, a fault that stops writes must be reported within two leases, and the cluster must recover without help.
+# SEED selects the order, and FAULTS the number.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 RANDOM=${SEED:-1}
-faults=(power-cut partition pause netd-killed disk-error disk-full)
+faults=(power-cut partition pause netd-killed disk-error disk-full disk-hangs damage snapshot interrupted-move
+	interrupted-grow owner-after-migration)
 moments=(idle prepared dumping split mounted released resynchronizing)
 
 # reach MOMENT: starts a migration of $app, and returns at that step, or when the migration has missed it.
@@ -27,14 +29,52 @@ reach()
 	esac || { missed=$((missed + 1)); cat "$TMP/migration"; }
 }
 
-declared_dead() { wait_for "the failure of $1" 30 slowly same_value n3 nodes ".[] | select(.node == \"$1\").state" dead; }
+declared_dead()
+{
+	reported_within $((2 * lease_ms))
+	wait_for "the failure of $1" 30 slowly same_value n3 nodes ".[] | select(.node == \"$1\").state" dead
+}
+cut_power() { cluster kill "$1"; declared_dead "$1"; power_on "$1"; }
+
+# The copies return to n1 and n2, because n3 answers the queries.
+interrupt_move()
+{
+	on n3 netctl volume move "$app" "$target" n3 >/dev/null 2>&1 &
+	wait_volume "$app" '.copies[1].node' n3
+	cut_power "$1"
+	recover
+	read -r source target < <(volume "$app" '[.copies[].node] | join(" ")')
+	[ "$source" != n3 ] || { on n3 netctl migrate "$app" "$target"; wait_healthy "$app"; }
+	on n3 netctl volume move "$app" n3 "$(third "$app")"
+}
+
+interrupt_growth()
+{
+	local bytes=$(($(volume "$app" .bytes) + (8 << 20)))
+	on n3 netctl volume grow "$app" --size $((bytes >> 20))M >/dev/null 2>&1 &
+	wait_volume "$app" .bytes $bytes
+	cut_power "$1"
+}
+
+is_rebuilt() { [ "$(on "$1" stat -c %s "$(image "$app")")" = "$(volume "$app" .bytes)" ]; }
 
 inject()
 {
 	case $1 in
-	power-cut) cluster kill "$2"; declared_dead "$2"; power_on "$2" ;;
+	power-cut) cut_power "$2" ;;
 	partition) cluster cut "$2"; declared_dead "$2"; cluster heal "$2" ;;
 	pause) cluster stop "$2"; declared_dead "$2"; cluster cont "$2" ;;
+	disk-hangs)
+		hang_disk "$2"
+		reported_within $((2 * lease_ms))
+		wait_for "a failed copy" 30 slowly same_value n3 volumes 'any(.[].copies[]; .state == "failed" or .state == "down")' true
+		thaw_disk "$2"
+		;;
+	damage) on "$2" truncate -s $((RANDOM % 2 * 8))M "$(image "$app")"; wait_for "the new image" 30 slowly is_rebuilt "$2" ;;
+	snapshot) cluster kill "$2"; restore_disk "$2"; declared_dead "$2"; power_on "$2" ;;
+	interrupted-move) interrupt_move "$2" ;;
+	interrupted-grow) interrupt_growth "$2" ;;
+	owner-after-migration) on n3 netctl migrate "$app" "$target" >/dev/null 2>&1; cut_power "$target" ;;
 	netd-killed) cluster netd "$2" kill; wait_for netd 20 slowly same_value "$2" vips '.[0].state' up ;;
 	disk-error)
 		break_disk "$2"
@@ -73,15 +113,20 @@ add_sqlite lite
 client_begin lite sqlite 7100 5
 client_begin pg postgres 5433 5
 
-# The two lists have coprime lengths, so 42 rounds have every combination.
-first=$RANDOM rounds=${FAULTS:-$(by_size 2 7 50)}
+# The two lists have coprime lengths, so 84 rounds have every combination.
+first=$RANDOM rounds=${FAULTS:-$(by_size 2 12 50)}
 for ((i = 0; i < rounds; i++)); do
-	fault=${faults[(first + i) % 6]} moment=${moments[(first + i) % 7]} node=n$((RANDOM % 2 + 1)) app=lite
+	fault=${faults[(first + i) % 12]} moment=${moments[(first + i) % 7]} node=n$((RANDOM % 2 + 1)) app=lite
 	((RANDOM % 3)) || app=pg
 	read -r source target < <(volume $app '[.copies[].node] | join(" ")')
+	case $fault in
+	interrupted-* | owner-after-migration) moment=idle ;;
+	damage | snapshot) [ "$moment" = idle ] || node=$source ;; # the target can have the only current copy
+	esac
+	[ "$fault" != snapshot ] || { snapshot_disk "$node"; client_continues lite; client_continues pg; }
 	step "$((i + 1)) at $SECONDS s: $fault of $node; $app from $source to $target: $moment"
 	reach "$moment"
-	inject "$fault" $node
+	inject "$fault" "$node"
 	recover
 done
 echo "$rounds faults, of which $missed missed their step; $(commits lite) and $(commits pg) commits"

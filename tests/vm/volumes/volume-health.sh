@@ -128,7 +128,8 @@ placement()
 
 	step "a service that cannot start on the owner is tried on the mirror"
 	on n1 sh -c 'touch /run/broken; pkill -fx "sleep 1d"'
-	wait_volume db '"\(.owner) \(.app)"' 'n3 db'
+	wait_for "the service on n3" 30 slowly same_value n1 apps '.[0] | "\(.node) \(.state)"' 'n3 running'
+	assert_eq "$(owner db)" n3
 
 	step "a mirror that has no permitted node is reported"
 	on n1 netctl rules db --nodes n3

@@ -197,7 +197,7 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	if (!l->netd->apps)
 		return;
 	if (result->failure) {
-		l->compared_end = 0;
+		l->compared.cause = VERIFY_NONE;
 		on_failure(l, result);
 		return;
 	}
@@ -271,8 +271,7 @@ static void run(struct volume_local *l, const struct volume_order *order)
 		volume_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
 }
 
-static void prepare_run(struct volume_local *l, const struct volume_order *order,
-			const struct volume_facts *f)
+static void prepare_run(struct volume_local *l, const struct volume_value *v, const struct volume_facts *f)
 {
 	if (f->drbd.disk == DRBD_DISKLESS)
 		volume_disk_failed(l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
@@ -281,7 +280,7 @@ static void prepare_run(struct volume_local *l, const struct volume_order *order
 	if (l->step == VOLUME_DETACH)
 		volume_watch_stop(l);
 	if (l->step == VOLUME_COMPARE)
-		l->compared_end = order->position + VOLUME_VERIFY_CHUNK_BYTES;
+		l->compared = v->verification;
 	if (l->step == VOLUME_ISOLATE)
 		volume_session_end(l, f);
 	else
@@ -317,7 +316,7 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 	} else {
 		order = volume_order_of(l, volume_of(obj), step);
 		order.consents = obj && volume_may_consent(volume_of(obj), f);
-		prepare_run(l, &order, f);
+		prepare_run(l, volume_of(obj), f);
 		run(l, &order);
 	}
 	return true;

@@ -69,7 +69,7 @@ static void add_local_facts(struct volume_local *l, struct volume_facts *f)
 		l->session.begun_ms = l->session.timeouts = l->session.refusals = 0;
 	}
 	if (f->drbd.link != DRBD_CONNECTED)
-		l->compared_end = 0;
+		l->compared.cause = VERIFY_NONE;
 	f->isolated = l->isolated && f->drbd.link == DRBD_STANDALONE;
 	f->mounted = f->drbd.primary && drbd_is_mounted(l->number);
 	/* The mount of a running step proves nothing until that step has succeeded. */
@@ -97,7 +97,7 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 		f.user = volume_user_node(&n->sets, v);
 		f.other_up = member_alive(n->member, volume_other_node(v, f.self));
 		f.other_is_0_3 = volume_node_is_0_3(n, volume_other_node(v, f.self));
-		f.compared = l->compared_end == v->verification.position + VOLUME_VERIFY_CHUNK_BYTES;
+		f.compared = !memcmp(&l->compared, &v->verification, sizeof(l->compared));
 		add_migration(l, v, &f);
 	}
 	return f;

@@ -55,8 +55,9 @@ struct volume_local {
 	enum volume_step delayed_step; /* has failed, and is not repeated before `retry_ms` */
 	uint64_t retry_ms, delay_ms;
 	bool isolated, tried, publishes;
-	uint64_t compared_end; /* of the chunk whose comparison has begun in this session, or 0 */
-	uint64_t fsck_ms;      /* as in the record */
+	struct volume_verification
+		compared; /* as it was when this session's last comparison began, or without a cause */
+	uint64_t fsck_ms; /* as in the record */
 	char damage[VOLUME_REASON_SIZE];
 	struct volume_watch watch;
 	uint64_t arrival; /* the ID of the migration whose source has finished writing */

@@ -19,6 +19,7 @@ enum command {
 	PRIMARY,
 	SECONDARY,
 	START_VERIFY = 17,
+	DETACH,
 	RESUME_IO = 24,
 	DOWN = 27,
 	DISK_OPTIONS
@@ -341,13 +342,18 @@ static int request_resize(unsigned int number, uint64_t bytes, bool is_zero)
 	return submit(nlh);
 }
 
-/* DRBD leaves the added space unmarked only if it has met a peer since the attach. */
+/* DRBD leaves the added space unmarked only if it was the one to end its last connection. */
 int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero)
 {
 	const int code = request_resize(number, bytes, is_zero);
 
 	return check(code == CODE_NO_PEER_YET ? request_resize(number, bytes, false) : code,
 		     "resize the device");
+}
+
+int drbd_detach(unsigned int number)
+{
+	return check(submit(request(DETACH, number)), "detach the copy");
 }
 
 int drbd_down(unsigned int number)

@@ -184,16 +184,28 @@ static bool publish_evidence(unsigned int number, const struct volume_evidence *
 	       rename(fresh.path, volume_run_file(number, "evidence").path) == 0;
 }
 
+/* A watcher survives if netd executes itself again, and the new netd does not know that process. */
+int evidence_displace_watcher(unsigned int number)
+{
+	const int fd = open(volume_run_file(number, "watch").path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	struct flock holder = {.l_type = F_WRLCK};
+
+	if (fcntl(fd, F_GETLK, &holder) == 0 && holder.l_type != F_UNLCK && holder.l_pid > 0)
+		kill(holder.l_pid, SIGKILL);
+	fcntl(fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK});
+	return fd;
+}
+
 /* The reads also show whether an idle disk hangs, because netd watches the progress of the devices. */
 int evidence_watch(const struct volume_order *o)
 {
 	struct volume_evidence published = {.devices = {UINT64_MAX}};
-	uint64_t stamped_writes = UINT64_MAX, allocated_bytes = o->bytes_before;
+	uint64_t stamped_sectors = UINT64_MAX, allocated_bytes = o->bytes_before;
 	struct finding f = {0};
 	const char *damage;
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	lock_run_file(o->number, "watch");
+	evidence_displace_watcher(o->number);
 	reserve_port(o->number);
 	f.evidence.synchronous = make_synchronous(o);
 	damage = examine_copy(o, &f) ?: check_generation(o, &f, false);
@@ -205,8 +217,8 @@ int evidence_watch(const struct volume_order *o)
 		damage = damage ?: examine_copy(o, &f);
 		is_sound = !damage && !f.evidence.unlinked;
 		snprintf(f.evidence.damage, sizeof(f.evidence.damage), "%s", damage ?: "");
-		if (is_sound && disk.completed[DISK_WRITES] != stamped_writes && raise_generation(o, &f))
-			stamped_writes = disk.completed[DISK_WRITES];
+		if (is_sound && disk.written_sectors != stamped_sectors && raise_generation(o, &f))
+			stamped_sectors = disk.written_sectors;
 		if (memcmp(&published, &f.evidence, sizeof(published)) &&
 		    publish_evidence(o->number, &f.evidence))
 			published = f.evidence;

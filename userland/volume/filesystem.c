@@ -115,37 +115,44 @@ int filesystem_grow(const char *device, uint64_t bytes)
 							    : unmount(take_fd(root));
 }
 
-static bool can_be_mounted(const char *device)
+/* Returns 0, -VOLUME_EXIT_DAMAGED without a message if the content is at fault, or -1. */
+static int test_mount(const char *device)
 {
 	const int root = open_root(device);
-	const bool has_content = root >= 0 && access(CONTENT, F_OK) == 0;
+	const int err = root < 0 || access(CONTENT, F_OK) < 0 ? errno : 0;
 
 	if (root >= 0)
 		close(root);
 	umount(VOLUME_MOUNT);
-	return has_content;
+	if (err == EINVAL || err == EUCLEAN || err == EBADMSG || (err == ENOENT && root >= 0))
+		return -VOLUME_EXIT_DAMAGED;
+	return err ? fail("cannot mount the file system: %s", strerror(err)) : 0;
+}
+
+static int repair(const char *device)
+{
+	if (tool_status(WORDS("e2fsck", "-p", "-f", device)) >= FSCK_UNCORRECTED || test_mount(device))
+		return fail("a repair of the file system could delete files; back up the copy and run "
+			    "`e2fsck %s` on "
+			    "that node, or see `netctl volume revert --help`",
+			    device);
+	return puts("e2fsck has repaired the file system") < 0 ? -1 : 0;
 }
 
 int filesystem_try(const struct volume_order *o)
 {
 	const struct volume_path device = drbd_device(o->number);
 	struct superblock fs = {0};
+	int err;
 
-	if (!o->owner)
-		return !can_be_mounted(device.path) &&
-				       fail("the copy's file system cannot be mounted; see `dmesg`")
-			       ? -VOLUME_EXIT_DAMAGED
-			       : 0;
 	filesystem_read(device.path, &fs);
-	if (!fs.has_errors && can_be_mounted(device.path))
-		return 0;
-	if (tool_status(WORDS("e2fsck", "-p", "-f", device.path)) >= FSCK_UNCORRECTED ||
-	    !can_be_mounted(device.path))
-		return fail("a repair of the file system could delete files; back up the copy and run "
-			    "`e2fsck %s` on "
-			    "that node, or see `netctl volume revert --help`",
-			    device.path);
-	return puts("e2fsck has repaired the file system") < 0 ? -1 : 0;
+	err = o->owner && fs.has_errors ? -VOLUME_EXIT_DAMAGED : test_mount(device.path);
+	if (err != -VOLUME_EXIT_DAMAGED)
+		return err;
+	if (o->owner)
+		return repair(device.path);
+	fail("the copy's file system cannot be mounted; see `dmesg`");
+	return err;
 }
 
 int filesystem_use_barriers(unsigned int number)

@@ -4,6 +4,7 @@
  * are passed on to the previous helper.
  */
 #include <limits.h>
+#include <sys/file.h>
 #include <sys/param.h>
 
 #include "userland/lib/kernel/cgroup_files.h"
@@ -64,11 +65,11 @@ bool system_is_stopping(void)
 /* A process that waits for a held write cannot exit, and systemd's final sync would wait too. */
 static void give_up_writes(unsigned int number)
 {
-	_close_ int lock = lock_run_file(number, "order");
+	_close_ int lock = open(volume_run_file(number, "order").path, O_RDONLY | O_CLOEXEC);
 	char app[VOLUME_NAME_SIZE] = "", scope[PATH_MAX];
 	struct drbd_state state;
 
-	if (drbd_state_read(number, 1, &state) < 0 || !state.held)
+	if (flock(lock, LOCK_EX | LOCK_NB) < 0 || drbd_state_read(number, 1, &state) < 0 || !state.held)
 		return;
 	readlink(volume_run_file(number, "user").path, app, sizeof(app) - 1);
 	snprintf(scope, sizeof(scope), "%.3000s/" APP_SLICE "/%s", cgroup_root() ?: "", app_scope(app).name);

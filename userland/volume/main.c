@@ -74,7 +74,7 @@ static int probe(const struct volume_order *o)
 static int detach(unsigned int number)
 {
 	static const char *const files[] = {"data", "meta", "ends", "user", "evidence", "id"};
-	_close_ int watcher = lock_run_file(number, "watch"); /* netd has told the watcher to exit */
+	_close_ int watcher = evidence_displace_watcher(number);
 	char lock[40];
 
 	drbd_outdate_mirror(number);
@@ -145,15 +145,14 @@ static int grow_or_give_up(const struct volume_order *o)
 	return backing_undo_growth(o) && !replace_symlink(version, mark.path) ? -VOLUME_EXIT_UNGROWN : -1;
 }
 
-/* ext4 punches holes when it initializes the new inode tables, so the image is allocated again at the end. */
+/* ext4 punches holes when it initializes the new inode tables, so the owner's image is allocated again at the end. */
 static int grow(const struct volume_order *o)
 {
-	const int err = (o->owner ? grow_or_give_up(o) : backing_grow(o))
-				?: drbd_resize(o->number, o->bytes, !*o->device);
-
-	if (err)
-		return err;
-	return o->owner ? filesystem_grow(drbd_device(o->number).path, o->bytes) ?: backing_grow(o) : 0;
+	if (!o->owner)
+		return backing_grow(o)
+			       ?: *o->device ? drbd_resize(o->number, o->bytes, false)
+					     : backing_resize_mirror(o);
+	return grow_or_give_up(o) ?: drbd_resize(o->number, o->bytes, !*o->device) ?: filesystem_grow(drbd_device(o->number).path, o->bytes) ?: backing_grow(o);
 }
 
 static int carry_out(const struct volume_order *o)

@@ -47,6 +47,22 @@ uint64_t metadata_copy_bytes(const uint8_t block[FS_BLOCK], uint64_t wanted)
 	return be64toh(s.sectors) * SECTOR ?: MIN(wanted, bitmap_sectors * SECTOR * BITS_PER_PAGE);
 }
 
+int metadata_grow(const char *device, uint64_t bytes)
+{
+	_close_ int fd = open(device, O_WRONLY | O_DSYNC | O_CLOEXEC);
+	struct drbd_superblock s;
+	uint8_t block[FS_BLOCK];
+
+	if (!read_first_block(device, block))
+		return fail("cannot read DRBD's metadata: %m");
+	s = superblock_of(block);
+	s.sectors = htobe64(bytes / SECTOR);
+	s.meta_sectors = htobe32((uint32_t)(metadata_bytes(bytes) / SECTOR));
+	memcpy(block, &s, sizeof(s));
+	return write(fd, block, sizeof(block)) == sizeof(block) ? 0
+								: fail("cannot write DRBD's metadata: %m");
+}
+
 /* Marks the blocks from `first` to `end - 1`. */
 static bool mark_blocks(int meta, off_t bitmap_at, uint64_t first, uint64_t end)
 {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include <spawn.h>
 #include <stdarg.h>
-#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -88,12 +87,4 @@ bool file_contains(const char *path, const char *text)
 	char content[4096] = "";
 
 	return read(fd, content, sizeof(content) - 1) > 0 && strstr(content, text);
-}
-
-int lock_run_file(unsigned int number, const char *suffix)
-{
-	const int fd = open(volume_run_file(number, suffix).path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-
-	flock(fd, LOCK_EX);
-	return fd;
 }

@@ -28,8 +28,6 @@ const char *tool_last_line(void);
 bool read_first_block(const char *path, uint8_t block[FS_BLOCK]);
 /* Returns true if the first 4 KiB of the file contain `text`. */
 bool file_contains(const char *path, const char *text);
-/* Returns the locked file in VOLUME_RUN_DIR, after waiting for it. */
-int lock_run_file(unsigned int number, const char *suffix);
 int replace_symlink(const char *target, const char *path);
 
 /* ---- drbd.c ---- */
@@ -49,6 +47,8 @@ int drbd_demote(unsigned int number);
 int drbd_resume(unsigned int number);
 /* `is_zero` says that the added space contains only zeros. */
 int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero);
+/* Releases only the backing devices. */
+int drbd_detach(unsigned int number);
 int drbd_compare(const struct volume_order *o);
 /* Completes the held writes without the mirror, and releases the device. */
 int drbd_evict(unsigned int number);
@@ -69,6 +69,8 @@ int backing_flush(unsigned int number);
 /* Allocates the image, including any holes that discards have punched into it. */
 int backing_allocate(const struct volume_order *o);
 int backing_grow(const struct volume_order *o);
+/* Gives DRBD the new size of a mirror's image. The added zeros are never compared. */
+int backing_resize_mirror(const struct volume_order *o);
 /* Frees what a failed backing_grow() has allocated. Returns false if DRBD already uses some of that space. */
 bool backing_undo_growth(const struct volume_order *o);
 int backing_erase(const struct volume_order *o);
@@ -80,6 +82,8 @@ uint64_t metadata_bytes(uint64_t bytes);
 bool metadata_is_valid(const uint8_t block[FS_BLOCK]);
 /* Returns the size with which DRBD can attach the copy, which is at most `wanted` for a new copy. */
 uint64_t metadata_copy_bytes(const uint8_t block[FS_BLOCK], uint64_t wanted);
+/* Records a larger size in the metadata of a detached copy, without marking the added blocks. */
+int metadata_grow(const char *device, uint64_t bytes);
 /* Makes DRBD compare only the blocks in which this image or the other new copy has data. */
 int metadata_seed(const struct volume_order *o, const char *meta);
 
@@ -87,6 +91,8 @@ int metadata_seed(const struct volume_order *o, const char *meta);
 
 /* Returns -VOLUME_EXIT_DAMAGED if the attached copy is not the one that the record describes. */
 int evidence_check(const struct volume_order *o);
+/* Ends the copy's watcher, and returns a lock that keeps a new one from starting. */
+int evidence_displace_watcher(unsigned int number);
 int evidence_watch(const struct volume_order *o);
 
 /* ---- filesystem.c ---- */

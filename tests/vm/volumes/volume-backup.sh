@@ -10,7 +10,7 @@
 # commands_of SECTION: the sizes are reduced to fit the guests.
 commands_of() { sed -n "/^## $1\$/,/^## /{s/--size [0-9]*G/--size 128M/;s/^    //p}" "$TEST_TOP/docs/how-to/volumes.md" | grep .; }
 run_section() { on "$1" bash -exc "$(commands_of "$2")"; }
-psql() { on n1 netctl enter db -- psql -XAtqc "$1"; }
+psql() { on n1 netctl enter db -- runuser -u postgres -- psql -XAtqc "$1"; }
 
 for node in n1 n2; do
 	on $node sh -ec 'systemctl stop postgresql@17-main; useradd -r -u 700 git

@@ -23,8 +23,8 @@ void disk_progress_read(dev_t device, struct disk_progress *out)
 
 	if (!totals || !pending ||
 	    fscanf(pending, "%u %u", &p.in_flight[DISK_READS], &p.in_flight[DISK_WRITES]) != 2 ||
-	    fscanf(totals, "%llu %*u %*u %*u %llu %*u %*u %*u %*u %*u %*u %llu", &p.completed[DISK_READS],
-		   &p.completed[DISK_WRITES], &discards) != 3)
+	    fscanf(totals, "%llu %*u %*u %*u %llu %*u %llu %*u %*u %*u %*u %llu", &p.completed[DISK_READS],
+		   &p.completed[DISK_WRITES], &p.written_sectors, &discards) != 4)
 		return;
 	p.completed[DISK_WRITES] += discards;
 	*out = p;

@@ -9,10 +9,11 @@
 
 enum disk_direction { DISK_READS, DISK_WRITES, DISK_DIRECTIONS };
 
-/* Numbers of requests. The writes include discards and flushes. */
+/* The arrays count requests. The writes include discards and flushes. */
 struct disk_progress {
 	unsigned long long completed[DISK_DIRECTIONS];
 	unsigned int in_flight[DISK_DIRECTIONS];
+	unsigned long long written_sectors;
 };
 
 /* Leaves `out` as it is if the device does not exist. */

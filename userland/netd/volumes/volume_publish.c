@@ -24,7 +24,7 @@ static bool add_fault(const struct volume_local *l, const struct volume_copy *ow
 		*report = own->report;
 	else if (*l->damage)
 		set_reason(report, COPY_DAMAGED, l->damage);
-	else if (l->watch.hangs)
+	else if (volume_hangs(l))
 		set_reason(report, COPY_HANGS, "the disk hangs");
 	else
 		return false;

@@ -97,12 +97,13 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 
 	for (int i = 0; v && i < 2; i++) {
 		const struct volume_copy *copy = i ? &v->mirror : &v->owner;
-		const bool is_damaged = copy->report.failed == COPY_DAMAGED &&
-					member_alive(n->member, copy->node);
+		/* The generations of a recovered log can be out of date too. */
+		const bool may_be_chosen = copy->report.failed == COPY_DAMAGED &&
+					   member_alive(n->member, copy->node) &&
+					   (named || volume_is_doubtful(n, v));
 
-		if (named ? copy->node == member_find(n->member, named) &&
-				    (is_damaged || volume_copy_usable(n, copy))
-			  : volume_copy_usable(n, copy))
+		if ((may_be_chosen || volume_copy_usable(n, copy)) &&
+		    (!named || copy->node == member_find(n->member, named)))
 			nodes[count++] = copy->node;
 	}
 	if (!count)

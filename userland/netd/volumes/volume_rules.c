@@ -131,21 +131,25 @@ static bool session_has_ended(const struct volume_value *v, const struct volume_
 	return f->overdue || f->drbd.link == DRBD_STANDALONE || v->mirror.report.failed;
 }
 
+static bool is_verifying(const struct volume_value *v, const struct volume_facts *f)
+{
+	return v->verification.cause && !f->other_is_0_3;
+}
+
+static bool is_synchronized(const struct volume_facts *f)
+{
+	return f->drbd.link == DRBD_CONNECTED && is_up_to_date(f) && f->drbd.peer_disk == DRBD_UP_TO_DATE;
+}
+
+/* Only a new handshake sends the blocks that differ. A verification first counts them. */
 static enum volume_step owner_connected(const struct volume_value *v, const struct volume_facts *f)
 {
-	const bool verifies = v->verification.cause && !f->other_is_0_3;
-	const bool is_unproven = verifies && v->verification.cause >= VERIFY_REATTACHED &&
+	const bool is_unproven = is_verifying(v, f) && v->verification.cause >= VERIFY_REATTACHED &&
 				 v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
 
-	if (f->drbd.compares)
-		return VOLUME_WAIT;
-	if (verifies && f->compared)
-		return VOLUME_ADVANCE;
-	if (f->drbd.unsynced_bytes) /* only a new handshake sends the blocks that differ */
-		return VOLUME_PART;
-	if (v->phase == VOLUME_SYNCING && !is_unproven)
-		return VOLUME_CONFIRM;
-	return verifies ? VOLUME_COMPARE : VOLUME_WAIT;
+	if (f->drbd.unsynced_bytes)
+		return is_verifying(v, f) || f->drbd.compares ? VOLUME_WAIT : VOLUME_PART;
+	return v->phase == VOLUME_SYNCING && !is_unproven ? VOLUME_CONFIRM : VOLUME_WAIT;
 }
 
 static enum volume_step owner_paired(const struct volume_value *v, const struct volume_facts *f)
@@ -166,8 +170,7 @@ static enum volume_step owner_paired(const struct volume_value *v, const struct 
 	if (!f->drbd.primary || v->owner.bytes < v->bytes || wanted_mirror(v, f) != v->mirror.node ||
 	    needs_repair(f))
 		return disconnect;
-	return f->drbd.link == DRBD_CONNECTED && f->drbd.peer_disk == DRBD_UP_TO_DATE ? owner_connected(v, f)
-										      : VOLUME_WAIT;
+	return is_synchronized(f) ? owner_connected(v, f) : VOLUME_WAIT;
 }
 
 static bool may_connect(const struct volume_value *v, const struct volume_facts *f)
@@ -182,6 +185,15 @@ static enum volume_step owner_step(const struct volume_value *v, const struct vo
 	if (v->phase == VOLUME_ALONE)
 		return once_isolated(f, owner_alone(v, f));
 	return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : owner_paired(v, f);
+}
+
+/* On the owner, the start of a comparison would wait for writes in flight, and could then block the end of a hold. */
+static enum volume_step mirror_verifies(const struct volume_value *v, const struct volume_facts *f)
+{
+	if (!is_verifying(v, f) || !is_synchronized(f) || f->drbd.compares ||
+	    v->session == VOLUME_SESSION_ENDS)
+		return VOLUME_WAIT;
+	return f->compared ? VOLUME_ADVANCE : VOLUME_COMPARE;
 }
 
 static bool must_take_over(const struct volume_value *v, const struct volume_facts *f)
@@ -205,7 +217,7 @@ static enum volume_step mirror_step(const struct volume_value *v, const struct v
 	if (f->drbd.primary)
 		return VOLUME_EVICT;
 	if (is_paired(v))
-		return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : VOLUME_WAIT;
+		return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : mirror_verifies(v, f);
 	if (v->mirror.bytes < v->bytes) /* the owner grows first, because it may withdraw the growth */
 		return once_isolated(f, v->owner.bytes == v->bytes ? VOLUME_GROW : VOLUME_WAIT);
 	return once_isolated(f, f->refused ? VOLUME_RECREATE : VOLUME_WAIT);

@@ -52,6 +52,7 @@ void volume_step_failed(struct volume_local *l, const char *why)
 {
 	if (why)
 		set_error(l, why);
+	l->compared.cause = VERIFY_NONE;
 	delay_step(l, l->step, why ? RETRY_MS : MOMENT_MS, why ? RETRY_MAX_MS : MOMENT_MAX_MS);
 	l->activity = VOLUME_IDLE;
 	volumes_wake(0);
@@ -138,7 +139,19 @@ int volume_lock(uint32_t number)
 	return fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : take_fd(fd);
 }
 
-/* If the record has changed during the step, the step is repeated with the new record. */
+/* The other node's reports change the record all the time, and do not affect a step. */
+static bool order_still_holds(const struct volume_local *l, const struct kddm_object *obj)
+{
+	const struct volume_order now = volume_order_of(l, volume_of(obj), l->step), *then = &l->order;
+
+	if (l->step == VOLUME_ERASE)
+		return obj->version == l->version;
+	return now.bytes == then->bytes && now.bytes_before == then->bytes_before &&
+	       now.owner == then->owner && now.stale == then->stale && now.seeded == then->seeded &&
+	       !strcmp(now.device, then->device);
+}
+
+/* If the record now demands something else, the step is repeated. */
 static void record_result(struct volume_local *l)
 {
 	const struct kddm_object *obj = volume_record(l);
@@ -146,7 +159,7 @@ static void record_result(struct volume_local *l)
 	struct volume_copy *own;
 	struct volume_value v;
 
-	if (!obj || obj->version != l->version)
+	if (!obj || !order_still_holds(l, obj))
 		return;
 	v = *volume_of(obj);
 	own = v.owner.node == self ? &v.owner : &v.mirror;
@@ -179,10 +192,13 @@ static void withdraw_growth(struct volume_local *l)
 
 static void on_failure(struct volume_local *l, const struct spawn_result *result)
 {
-	if (result->status == VOLUME_EXIT_DAMAGED)
+	const bool is_damaged = result->status == VOLUME_EXIT_DAMAGED;
+
+	if (is_damaged)
 		volume_set_damage(l, volume_failure(result));
-	else if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH ||
-		 (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK))
+	if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH) /* a damaged copy may have been attached */
+		l->report.failed = is_damaged ? COPY_WORKS : COPY_FAILED;
+	if (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK)
 		l->report.failed = COPY_FAILED;
 	volume_step_failed(l, volume_failure(result));
 	if (result->status == VOLUME_EXIT_UNGROWN)
@@ -197,7 +213,6 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	if (!l->netd->apps)
 		return;
 	if (result->failure) {
-		l->compared.cause = VERIFY_NONE;
 		on_failure(l, result);
 		return;
 	}
@@ -238,7 +253,8 @@ struct volume_order volume_order_of(const struct volume_local *l, const struct v
 	o.seeded = v->seeded;
 	o.barriers = volume_needs_barriers(v);
 	o.sha256 = l->session.sha256;
-	o.limits_rate = v->phase == VOLUME_MIRRORED && v->verification.cause != VERIFY_REQUESTED;
+	o.limits_rate = v->verification.cause == VERIFY_SCHEDULED ||
+			(v->verification.cause == VERIFY_REATTACHED && v->bytes > VOLUME_VERIFY_FIRST_BYTES);
 	strcpy(o.device, own->device);
 	strcpy(o.from, v->from);
 	if (step == VOLUME_CONNECT)
@@ -295,7 +311,6 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 {
 	const struct kddm_object *obj = volume_record(l);
 	const uint64_t now = uv_now(l->netd->loop);
-	struct volume_order order;
 
 	if (step == VOLUME_WAIT) {
 		if (f->drbd.disk != DRBD_DISKLESS)
@@ -307,6 +322,7 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 		return false;
 	}
 	l->step = step;
+	l->begun_ms = now;
 	l->version = obj ? obj->version : 0;
 	log_debug("volume %s: step %d", l->name, step);
 	if (step == VOLUME_PAIR) {
@@ -314,10 +330,10 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 	} else if (step >= VOLUME_GO_ALONE) {
 		change_record(l, obj, f);
 	} else {
-		order = volume_order_of(l, volume_of(obj), step);
-		order.consents = obj && volume_may_consent(volume_of(obj), f);
+		l->order = volume_order_of(l, volume_of(obj), step);
+		l->order.consents = obj && volume_may_consent(volume_of(obj), f);
 		prepare_run(l, volume_of(obj), f);
-		run(l, &order);
+		run(l, &l->order);
 	}
 	return true;
 }

@@ -11,7 +11,8 @@
 #include "volumes_int.h"
 
 #define RESTART_MS 1000
-#define FIRST_MS   10 /* between the checks for the first evidence, during the first second */
+#define FIRST_MS   10	 /* between the checks for the first evidence, during the first second */
+#define OPEN_MS	   60000 /* for an attach, and for the first evidence */
 #define SAMPLE_MS  200
 
 /* ---- the watcher ---- */
@@ -129,9 +130,19 @@ void volume_watch_update(struct volume_local *l, const struct volume_value *v, b
 		sample_disks(l, now);
 }
 
+/* The devices of a copy are known only from its first evidence. */
+bool volume_hangs(const struct volume_local *l)
+{
+	const uint64_t now = uv_now(l->netd->loop);
+
+	if (l->activity == VOLUME_RUNS && l->step == VOLUME_ATTACH)
+		return now - l->begun_ms > OPEN_MS;
+	return l->watch.examined ? l->watch.hangs : l->watch.watcher && now - l->watch.started_ms > OPEN_MS;
+}
+
 enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own)
 {
 	if (*l->damage || (own && own->report.failed == COPY_DAMAGED))
 		return HEALTH_DAMAGED;
-	return l->watch.hangs ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
+	return volume_hangs(l) ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
 }

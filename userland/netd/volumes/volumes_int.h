@@ -51,7 +51,8 @@ struct volume_local {
 	char name[VOLUME_NAME_SIZE];
 	enum volume_activity activity;
 	enum volume_step step; /* the last one begun, and the record's version at that time */
-	uint64_t version;
+	uint64_t version, begun_ms;
+	struct volume_order order;     /* the last one for ssi-volume */
 	enum volume_step delayed_step; /* has failed, and is not repeated before `retry_ms` */
 	uint64_t retry_ms, delay_ms;
 	bool isolated, tried, publishes;
@@ -94,6 +95,7 @@ bool volume_move(struct netd *n, const struct volume_value *v, struct move_value
 void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached);
 /* Ends the watcher. The next one examines the copy again. */
 void volume_watch_stop(struct volume_local *l);
+bool volume_hangs(const struct volume_local *l);
 enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own);
 void volume_set_damage(struct volume_local *l, const char *why);
 

@@ -257,14 +257,14 @@ int backing_grow(const struct volume_order *o)
 	return *o->device ? 0 : backing_allocate(o) ?: update_loop(o, "data");
 }
 
-/* The open files keep the loop devices while DRBD does not. */
+/* DRBD would mark the added space, so its device is created again. The open files keep the loop devices meanwhile. */
 int backing_resize_mirror(const struct volume_order *o)
 {
 	const struct volume_path meta = volume_run_file(o->number, "meta");
 	_close_ int data_fd = open(volume_run_file(o->number, "data").path, O_RDONLY | O_CLOEXEC);
 	_close_ int meta_fd = open(meta.path, O_RDONLY | O_CLOEXEC);
 
-	return drbd_detach(o->number) ?: drbdmeta(o, "apply-al", NULL) ?: metadata_grow(meta.path, o->bytes) ?: drbd_attach(o->number, o->bytes);
+	return drbd_down(o->number) ?: drbdmeta(o, "apply-al", NULL) ?: metadata_grow(meta.path, o->bytes) ?: drbd_attach(o->number, o->bytes);
 }
 
 bool backing_undo_growth(const struct volume_order *o)

@@ -19,7 +19,6 @@ enum command {
 	PRIMARY,
 	SECONDARY,
 	START_VERIFY = 17,
-	DETACH,
 	RESUME_IO = 24,
 	DOWN = 27,
 	DISK_OPTIONS
@@ -349,11 +348,6 @@ int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero)
 
 	return check(code == CODE_NO_PEER_YET ? request_resize(number, bytes, false) : code,
 		     "resize the device");
-}
-
-int drbd_detach(unsigned int number)
-{
-	return check(submit(request(DETACH, number)), "detach the copy");
 }
 
 int drbd_down(unsigned int number)

@@ -47,8 +47,6 @@ int drbd_demote(unsigned int number);
 int drbd_resume(unsigned int number);
 /* `is_zero` says that the added space contains only zeros. */
 int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero);
-/* Releases only the backing devices. */
-int drbd_detach(unsigned int number);
 int drbd_compare(const struct volume_order *o);
 /* Completes the held writes without the mirror, and releases the device. */
 int drbd_evict(unsigned int number);

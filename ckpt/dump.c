@@ -15,10 +15,11 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
-#include "ckpt/memory/tracker.h"
+#include "ckpt/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/task/aio.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/dirs.h"
@@ -52,26 +53,30 @@ static pid_t *list_dumped_pids(const struct ckpt_job *j)
 }
 
 /* Repeats the checks now that the processes are frozen, to cover files opened since the first check. */
-static int recheck_frozen(struct ckpt_job *j)
+static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *others)
 {
-	_free_ pid_t *pids = list_dumped_pids(j);
-
 	if (j->root != j->init && !ckpt_can_omit_init(pids, j->init, j->root)) {
 		j->needs_all = true;
 		snprintf(j->error, sizeof(j->error),
 			 "the application started a background process just before the freeze");
 		return -EAGAIN;
 	}
-	ckpt_events_frozen(pids);
-	return ckpt_check_frozen(pids, ckpt_data_real(j->data), j->dir, j->error)
-		       ?: (j->streams ? called_accept(pids, j->error) : 0);
+	ckpt_events_frozen(others);
+	return ckpt_check_frozen(others, ckpt_data_real(j->data), j->dir, j->error)
+		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 
-static int hide_connections(struct ckpt_job *j)
+/* The connections are hidden first, so that the later steps skip these fds. */
+static int examine_frozen(struct ckpt_job *j)
 {
-	_free_ pid_t *pids = j->fastpath ? list_dumped_pids(j) : NULL;
+	_verdicts_ verdicts = worker_verdicts_load(j->dir);
+	_free_ pid_t *pids = list_dumped_pids(j),
+		     *workers = worker_verdicts_workers(&verdicts, PIDS_OF_APPLICATION);
+	_free_ pid_t *others = worker_verdicts_others(&verdicts, PIDS_OF_APPLICATION, pids);
+	const int err =
+		j->fastpath ? fastpath_export(pids, workers, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error) : 0;
 
-	return pids ? fastpath_export(pids, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error) : 0;
+	return err ?: recheck_frozen(j, pids, others);
 }
 
 static int pack_data(struct ckpt_job *j)
@@ -150,6 +155,8 @@ int ckpt_dump(struct ckpt_job *j)
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
 	tracker_prepare_criu(j->flags_reader);
+	if (j->workers)
+		setenv(WORKERS_ENV, "1", 1);
 	aio_use_counter(j->aio_counter);
 	/* CRIU initialises while the application is still running. */
 	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
@@ -169,8 +176,7 @@ int ckpt_dump(struct ckpt_job *j)
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
-	err = err ?: hide_connections(j); /* first, so that the later steps skip these fds */
-	err = err ?: recheck_frozen(j) ?: await_tracker(j);
+	err = err ?: examine_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
 	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);

@@ -58,7 +58,8 @@ struct ckpt_job {
 	bool own_ipc;	/* the application has a private IPC namespace and /dev/shm */
 	bool fresh_ipc; /* dump: the restore will use a fresh IPC namespace */
 	bool fastpath;	/* dump: hide connections from CRIU; see fastpath.h */
-	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see memory/tracker.h */
+	bool workers;	/* dump: hide worker processes from CRIU; see workers/workers.h */
+	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see tracker.h */
 	int memory;
 	unsigned int flags_reader; /* dump: for tracker_prepare_criu() */
 	unsigned int aio_counter;  /* dump, pre-copy: for aio_use_counter() */

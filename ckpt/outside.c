@@ -23,6 +23,7 @@
 #include "ckpt/sockets/unassigned.h"
 #include "ckpt/task/tasks.h"
 #include "ckpt/check/verify.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/proto/manifest.h"
@@ -93,8 +94,9 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	open_sockets_prepare();
 	ckpt_tasks_prepare();
 	forget_peers();
-	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && fastpath_pays(pids, &n) ? FAST_CHOSEN
-										   : FAST_UNUSED;
+	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && (o->workers || fastpath_pays(pids, &n))
+		       ? FAST_CHOSEN
+		       : FAST_UNUSED;
 	fast_sockets = 0;
 	return 0;
 }
@@ -107,6 +109,13 @@ bool ckpt_dump_uses_fastpath(void)
 int ckpt_dump_fast_sockets(void)
 {
 	return fast_sockets;
+}
+
+pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids)
+{
+	_verdicts_ verdicts = worker_verdicts_load(o->dir);
+
+	return worker_verdicts_others(&verdicts, PIDS_OF_HOST, pids);
 }
 
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
@@ -190,14 +199,15 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 		     char error[CKPT_ERROR_MAX])
 {
 	int n = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_export(pids, o->dir, error) : 0, err;
+	_free_ pid_t *of_criu = ckpt_dump_criu_pids(o, pids);
 	struct ckpt_open *all;
 
 	if (n < 0)
 		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
-	all = ckpt_outside_open(o, pids);
-	n = count_fast_sockets(o, pids, error)
+	all = ckpt_outside_open(o, of_criu);
+	n = count_fast_sockets(o, of_criu, error)
 		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));
-	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, pids, all, o->dir, o->tcp, error);
+	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_pipe_users(all, pipes, users);
 	ckpt_open_free(all);
@@ -294,6 +304,7 @@ int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const st
 
 	err = err < 0 ? err : ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_names_verify(pids, o->dir, error) ?: ckpt_tasks_offer_readers(o->dir, error);
+	err = err ?: workers_offer_readers(o->dir, error);
 	if (err < 0 || o->tcp != CKPT_TCP_MODULE)
 		return err;
 	err = ckpt_conns_import(pids, o->dir, error);

@@ -34,6 +34,7 @@ struct ckpt_outside {
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
 	bool relays_pending;  /* dump: ssi-streams can do that for localhost clients */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
+	bool workers;	      /* dump: CRIU may omit worker processes (workers/workers.h) */
 	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
 	/*
@@ -50,6 +51,11 @@ struct ckpt_outside {
 int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data);
 /* After ckpt_dump_prepare(), returns the value for `fastpath` in struct ckpt_job. */
 bool ckpt_dump_uses_fastpath(void);
+/*
+ * Returns the processes that CRIU dumps, which the caller frees. The next two functions take this list, and the
+ * others take all processes.
+ */
+pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids);
 /* Does the slow inspections of the frozen processes while CRIU is writing the images. */
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids);
 /*

@@ -29,6 +29,7 @@
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
 #include "ckpt/task/tasks.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
@@ -93,8 +94,11 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 	if (err)
 		return err;
 	*syncs = fork();
-	if (*syncs == 0)
+	if (*syncs == 0) {
+		close_range(3, ~0U,
+			    0); /* CRIU reads its first image until every writer has closed that FIFO */
 		_exit(ckpt_data_sync(j->data) < 0);
+	}
 	return *syncs < 0 ? -errno : 0;
 }
 
@@ -103,6 +107,7 @@ static int fix_names(struct ckpt_job *j)
 {
 	int err = ckpt_names_check(j->dir, migrated_dirs(j), j->program, j->error);
 
+	err = err ?: workers_resolve_paths(j->dir, migrated_dirs(j), j->program, j->error);
 	if (!err && j->streams && (err = listeners_mark(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The kernel's constants and types that task_state.bpf.c uses. CO-RE relocates the members, so only their
+ * The kernel's constants and types that the iterators over tasks use. CO-RE relocates the members, so only their
  * names and types matter. A suffix such as ___6_18 marks the form that a type has in that version of Linux.
  * The constants are macros in the kernel and so are not in its BTF; tests/net/state/attributes.sh checks
  * them.
@@ -76,15 +76,21 @@ typedef struct {
 struct list_head {
 	struct list_head *next;
 };
+struct hlist_head {
+	void *first;
+};
 struct upid {
 	int nr;
 };
 struct pid {
 	unsigned int level;
+	void *stashed;
+	struct hlist_head tasks[1];
 	struct upid numbers[1];
 };
 struct group_info {
 	int ngroups;
+	kgid_t gid[];
 };
 struct key {
 	int serial;
@@ -99,7 +105,7 @@ struct cred {
 	unsigned int securebits;
 	kernel_cap_t cap_inheritable, cap_permitted, cap_effective, cap_bset, cap_ambient;
 	struct key *session_keyring, *process_keyring, *thread_keyring;
-	void *security;
+	void *security, *user_ns;
 	struct group_info *group_info;
 };
 
@@ -112,7 +118,10 @@ struct mempolicy {
 };
 
 struct mm_struct {
-	unsigned long flags, def_flags;
+	unsigned long flags, def_flags, saved_auxv[1];
+	unsigned long start_code, end_code, start_data, end_data, start_brk, brk, start_stack;
+	unsigned long arg_start, arg_end, env_start, env_end;
+	struct file *exe_file;
 	atomic_t membarrier_state;
 	struct {
 		void *ldt;
@@ -133,20 +142,56 @@ struct file_lock_core {
 	unsigned char flc_type;
 };
 struct file_lock_context {
-	struct list_head flc_flock, flc_posix;
+	struct list_head flc_flock, flc_posix, flc_lease;
+};
+struct super_block {
+	unsigned long s_magic;
 };
 struct inode {
+	unsigned short i_mode;
+	unsigned long i_ino;
+	struct super_block *i_sb;
 	struct file_lock_context *i_flctx;
 };
+struct dentry {
+	struct {
+		const unsigned char *name;
+	} d_name;
+};
+struct path {
+	void *mnt;
+	struct dentry *dentry;
+};
+struct fown_struct {
+	struct pid *pid;
+};
 struct file {
+	unsigned int f_flags;
+	long long f_pos;
 	struct inode *f_inode;
+	struct path f_path;
+	struct fown_struct *f_owner;
+	struct hlist_head *f_ep;
+	void *private_data;
+	struct {
+		long counter;
+	} f_count;
+	struct {
+		struct {
+			long counter;
+		} refcnt;
+	} f_ref;
 };
 
 struct vm_area_struct {
-	unsigned long vm_start, vm_end, vm_flags;
+	unsigned long vm_start, vm_end, vm_flags, vm_pgoff;
 	struct mm_struct *vm_mm;
 	struct file *vm_file;
 	struct mempolicy *vm_policy;
+	struct anon_vma {
+		struct anon_vma *root;
+	} *anon_vma;
+	void *vm_ops, *vm_private_data;
 };
 
 struct xa_node {
@@ -189,17 +234,52 @@ struct nsproxy {
 	struct ipc_namespace *ipc_ns;
 };
 struct fs_struct {
-	int umask;
-	struct {
-		void *dentry;
-	} root;
+	int users, umask;
+	struct path root, pwd;
+};
+struct fdtable {
+	unsigned int max_fds;
+	struct file **fd;
+	unsigned long *close_on_exec;
+};
+struct files_struct {
+	atomic_t count;
+	struct fdtable *fdt;
 };
 struct rlimit {
 	unsigned long rlim_cur;
 };
 
+struct sigpending {
+	struct list_head list;
+	struct {
+		unsigned long sig[1];
+	} signal;
+};
+struct hrtimer_clock_base {
+	struct hrtimer *running;
+};
+struct hrtimer {
+	long long _softexpires;
+	struct hrtimer_clock_base *base;
+	unsigned char state;
+	_Bool is_queued;
+};
+struct cpu_itimer {
+	__u64 expires;
+};
+
 struct signal_struct {
 	int nr_threads;
+	unsigned int flags;
+	short oom_score_adj;
+	struct sigpending shared_pending;
+	struct hrtimer real_timer;
+	long long it_real_incr;
+	struct cpu_itimer it[2];
+	struct hlist_head posix_timers;
+	struct pid *pids[4];
+	void *tty;
 	unsigned int is_child_subreaper : 1;
 	unsigned long long sum_sched_runtime;
 	struct rlimit rlim[1];
@@ -211,7 +291,16 @@ struct k_sigaction {
 	} sa;
 };
 struct sighand_struct {
+	struct {
+		atomic_t refs;
+	} count;
 	struct k_sigaction action[1];
+};
+struct sigqueue {
+	struct list_head list;
+	struct kernel_siginfo {
+		int si_signo;
+	} info;
 };
 struct fpu {
 	struct {
@@ -222,11 +311,35 @@ struct uclamp_se {
 	unsigned int user_defined : 1;
 };
 
+struct sock_fprog_kern {
+	unsigned short len;
+	__u64 *filter;
+};
+struct bpf_prog {
+	struct sock_fprog_kern *orig_prog;
+};
+struct seccomp_filter {
+	_Bool log;
+	struct seccomp_filter *prev;
+	struct bpf_prog *prog;
+};
+
 struct task_struct {
 	struct {
 		unsigned long syscall_work;
 	} thread_info;
-	unsigned int flags, policy, personality;
+	unsigned int flags, policy, rt_priority, personality, sas_ss_flags;
+	unsigned int sched_reset_on_fork : 1;
+	char comm[16];
+	kuid_t loginuid;
+	struct list_head children;
+	struct hlist_node {
+		void *next, *pprev;
+	} pid_links[1];
+	struct sigpending pending;
+	struct task_exec_state {
+		enum task_dumpable { TASK_DUMPABLE_OFF } dumpable;
+	} *exec_state;
 	int static_prio, exit_signal, pdeath_signal;
 	unsigned long atomic_flags, core_cookie, sas_ss_sp, sas_ss_size;
 	struct {
@@ -239,6 +352,7 @@ struct task_struct {
 	} cpus_mask;
 	struct {
 		int mode;
+		struct seccomp_filter *filter;
 	} seccomp;
 	struct {
 		struct sem_undo_list *undo_list;
@@ -248,7 +362,7 @@ struct task_struct {
 		unsigned long iopl_emul;
 		struct fpu fpu;
 	} thread;
-	struct task_struct *group_leader;
+	struct task_struct *group_leader, *real_parent;
 	struct pid *thread_pid;
 	struct mm_struct *mm;
 	struct cred *real_cred;
@@ -257,7 +371,8 @@ struct task_struct {
 	struct signal_struct *signal;
 	struct sighand_struct *sighand;
 	struct mempolicy *mempolicy;
-	void *files, *robust_list, *clear_child_tid, *rseq;
+	struct files_struct *files;
+	void *robust_list, *clear_child_tid, *rseq, *cgroups, *io_uring, *io_uring_restrict;
 };
 
 struct task_struct___6_19 {
@@ -278,6 +393,43 @@ struct bpf_iter__task_vma {
 	struct bpf_iter_meta *meta;
 	struct task_struct *task;
 	struct vm_area_struct *vma;
+};
+
+struct bpf_iter__task_file {
+	struct bpf_iter_meta *meta;
+	struct task_struct *task;
+	__u32 fd;
+	struct file *file;
+};
+
+struct proc_inode {
+	struct pid *pid;
+	struct inode vfs_inode;
+};
+struct pipe_inode_info {
+	unsigned int head, tail, max_usage, files;
+};
+struct eventfd_ctx {
+	__u64 count;
+	unsigned int flags;
+};
+struct in6_addr {
+	union {
+		__u32 u6_addr32[4];
+	} in6_u;
+};
+struct sock {
+	struct sock_common {
+		__u32 skc_daddr, skc_rcv_saddr;
+		unsigned short skc_family;
+		unsigned char skc_state;
+		struct in6_addr skc_v6_daddr, skc_v6_rcv_saddr;
+	} __sk_common;
+	__u16 sk_protocol;
+	struct pid *sk_peer_pid;
+};
+struct socket {
+	struct sock *sk;
 };
 
 #pragma clang attribute pop

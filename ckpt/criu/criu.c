@@ -229,10 +229,10 @@ static void reset_oom_score(void)
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
 {
 	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
-	const int n = restore ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;
+	const int n = restore || j->workers ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;
 
 	for (int i = 0; i < 3; i++)
-		fds[PIPE_FD - CRIU_FD + i] = j->pipes[i].fd;
+		fds[PIPE_FD - CRIU_FD + i] = restore ? j->pipes[i].fd : -1;
 	fds[WORKER_FD - CRIU_FD] = restore && nested_pids() ? pidfd_open(getppid(), 0) : -1;
 	fds[MEMORY_STREAM_FD - CRIU_FD] = j->memory;
 	for (int i = 0; i < n; i++)

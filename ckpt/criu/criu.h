@@ -37,7 +37,8 @@
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 
-/* If this variable is set in a restore, CRIU has the memory stream (memory/stream.h) as this fd. */
+/* If this variable is set in a restore, CRIU has the memory stream (memory/stream.h) as this fd. A dump
+ * with workers has the socket to the tracker there. */
 #define MEMORY_STREAM_ENV "SSI_MEMORY_STREAM"
 #define MEMORY_STREAM_FD  8
 

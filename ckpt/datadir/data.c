@@ -187,11 +187,26 @@ int ckpt_data_sync(char *const *dirs)
 
 /* ---- POSIX shared memory ---------------------------------------------------------------------- */
 
-static bool is_empty(const char *path)
+static size_t count_shm_entries(void)
 {
-	dir_each(e, opendir(path))
-		return false;
-	return true;
+	size_t n = 0;
+
+	dir_each(e, opendir(CKPT_SHM))
+		n++;
+	return n;
+}
+
+/* Leaves the position of the file at its start. */
+static size_t count_lines(int fd)
+{
+	char text[4096];
+	size_t lines = 0;
+	ssize_t n;
+
+	for (off_t at = 0; (n = pread(fd, text, sizeof(text), at)) > 0; at += n)
+		for (ssize_t i = 0; i < n; i++)
+			lines += text[i] == '\n';
+	return lines;
 }
 
 /* `path` leads from /dev/shm to `name`, and ends with a slash unless it is empty. */
@@ -227,6 +242,16 @@ static int pack_shm_space(const char *images, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
+/* The target restores the space only together with an archive. */
+static bool has_shm_space(const char *images)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/" SHM_SPACE, images);
+	return stat(path, &st) == 0 && st.st_size;
+}
+
 static int open_in_shm(void *shm, const char *name)
 {
 	return data_open_regular(*(int *)shm, name, O_WRONLY);
@@ -247,14 +272,18 @@ static int unpack_shm_space(const char *images, int shm, char error[CKPT_ERROR_M
 int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int omitted = -1;
+	const size_t entries = count_shm_entries();
 	char archive[PATH_MAX];
 
-	if (is_empty(CKPT_SHM))
+	if (!entries)
 		return 0;
 	snprintf(archive, sizeof(archive), "%s/" CKPT_SHM_OMITTED, images);
 	omitted = open(archive, O_RDONLY | O_CLOEXEC);
 	snprintf(archive, sizeof(archive), "%s/" SHM_ARCHIVE, images);
-	return pack(archive, CKPT_SHM, omitted, images, error) ?: pack_shm_space(images, error);
+	return pack_shm_space(images, error)
+		       ?: entries > count_lines(omitted) || has_shm_space(images)
+			  ? pack(archive, CKPT_SHM, omitted, images, error)
+			  : 0;
 }
 
 int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])

@@ -43,7 +43,7 @@ static bool is_epoll(const struct export_fd *f)
 {
 	char path[64], link[32] = "";
 
-	if (f->is.kind != TCP_EXPORT_ANONYMOUS)
+	if (f->is.kind != TCP_EXPORT_ANONYMOUS || f->is_of_worker)
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->is.fd);
 	return readlink(path, link, sizeof(link) - 1) > 0 && strcmp(link, "anon_inode:[eventpoll]") == 0;

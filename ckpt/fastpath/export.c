@@ -59,6 +59,16 @@ static int list_processes(struct export_state *x, const pid_t *pids)
 	return err;
 }
 
+/* An application with workers has no nested PID namespace, so both lists ascend. */
+static void mark_workers(struct export_state *x, const pid_t *workers)
+{
+	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+		while (*workers && *workers < f->pid)
+			workers++;
+		f->is_of_worker = *workers == f->pid;
+	}
+}
+
 /* Links the fds of each connection to the first one, using a hash table of inode numbers. */
 static int join_shared(struct export_state *x)
 {
@@ -96,6 +106,12 @@ static bool is_window_closed(const struct tcp_export_state *s)
 	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;
 }
 
+static bool is_simple(const struct tcp_export_state *s)
+{
+	return !is_local(s) && !is_window_closed(s) && s->unread <= FASTPATH_QUEUE_MAX &&
+	       s->unacked <= FASTPATH_QUEUE_MAX;
+}
+
 static void select_connections(struct export_state *x, bool connected)
 {
 	/* The restore worker holds all sockets at once. It probably has the same limit as this worker. */
@@ -109,11 +125,10 @@ static void select_connections(struct export_state *x, bool connected)
 			s->unread = s->unacked = 0;
 		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
 		if (f->first == f && room)
-			f->hidden = f->holders == f->is.references && !is_local(s) && !is_window_closed(s) &&
-				    s->unread <= FASTPATH_QUEUE_MAX && s->unacked <= FASTPATH_QUEUE_MAX;
+			f->hidden = f->holders == f->is.references && is_simple(s);
 		room -= f->hidden;
 		/* During a restore, CRIU places its own fds above the highest one that it knows. */
-		if (f->first && (i + 1 == x->fds || f[1].pid != f->pid))
+		if (f->first && !f->is_of_worker && (i + 1 == x->fds || f[1].pid != f->pid))
 			f->first->hidden = false;
 	}
 }
@@ -202,11 +217,31 @@ static void read_sockets(struct export_state *x)
 	}
 }
 
+bool fastpath_can_hide(pid_t pid, const int *fds, size_t n)
+{
+	static struct known_options known;
+	static struct export_state profiles;
+	struct export_list all = {0};
+	size_t found = 0;
+	LENDER(l);
+
+	export_list_fds(pid, &all);
+	for (size_t i = 0; found < n && i < all.len / sizeof(struct export_fd); i++) {
+		const struct export_fd *f = (struct export_fd *)all.data + i;
+
+		found += f->is.fd == fds[found] && f->is.kind == TCP_EXPORT_CONNECTION &&
+			 is_simple(&f->is.state) && find_profile(&profiles, &known, f, &l) != NO_PROFILE;
+	}
+	free(all.data);
+	return found == n;
+}
+
 /* ---- the image ---- */
 
 static void put_fd(struct export_fd *f, struct export_list *fds, struct export_list *connections)
 {
-	struct fastpath_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec};
+	struct fastpath_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec,
+				  f->is_of_worker};
 
 	if (f->hidden) {
 		struct fastpath_connection c = {f->is.state, f->profile, (uint32_t)(fds->len / sizeof(out)),
@@ -242,7 +277,7 @@ static size_t list_visible_ports(const struct export_state *x, uint16_t ports[FA
 		uint16_t port = ntohs(f->is.state.remote_port); /* 0 for listeners and for other files */
 		size_t i = 0;
 
-		if (export_is_hidden(f))
+		if (export_is_hidden(f) || f->is_of_worker)
 			continue;
 		while (i < n && ports[i] != port)
 			i++;
@@ -298,7 +333,8 @@ static int write_image(struct export_state *x, int64_t exported_ms, const char *
 	return err;
 }
 
-int fastpath_export(const pid_t *pids, const char *dir, bool connected, char error[CKPT_ERROR_MAX])
+int fastpath_export(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
+		    char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
 	struct export_state x = {0};
@@ -306,6 +342,7 @@ int fastpath_export(const pid_t *pids, const char *dir, bool connected, char err
 
 	/* If the processes cannot be examined, CRIU migrates all connections. */
 	if (list_processes(&x, pids) == 0 && x.fds && join_shared(&x) == 0) {
+		mark_workers(&x, workers);
 		select_connections(&x, connected);
 		read_sockets(&x);
 		if (export_epolls(&x) == 0)

@@ -19,6 +19,7 @@ void *export_append(struct export_list *l, const void *data, size_t len);
 struct export_fd {
 	struct tcp_export is;
 	pid_t pid;
+	bool is_of_worker;
 	struct export_fd *first; /* the first fd of the same connection; NULL for other files */
 	/* The remaining fields are valid in the first fd. */
 	uint32_t holders; /* number of fds */

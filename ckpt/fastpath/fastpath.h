@@ -41,8 +41,14 @@ struct fastpath_sockets {
 bool fastpath_pays(const pid_t *pids, struct fastpath_sockets *n);
 /* Loads the BPF iterator. Without it, fastpath_export() exports nothing. */
 int fastpath_load(void);
-/* `connected` is false if ssi_core exports the connections. It ends with fastpath_omit(). */
-int fastpath_export(const pid_t *pids, const char *dir, bool connected, char error[CKPT_ERROR_MAX]);
+/* Predicts whether the export hides all these fds, which ascend and which only this stopped process has. */
+bool fastpath_can_hide(pid_t pid, const int *fds, size_t n);
+/*
+ * `workers` ascend, and are the members of `pids` that CRIU does not see. `connected` is false if ssi_core exports
+ * the connections. It ends with fastpath_omit().
+ */
+int fastpath_export(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
+		    char error[CKPT_ERROR_MAX]);
 
 /* Makes this process skip the exported fds when it lists fds, until fds_restrict_end(). */
 void fastpath_omit(const pid_t *pids, const char *dir);

@@ -191,6 +191,15 @@ size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd)
 	return low;
 }
 
+uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int fd)
+{
+	const size_t i = fastpath_image_find(im, pid, fd);
+
+	return i < fastpath_count(im, FASTPATH_FD) && im->fd[i].pid == pid && im->fd[i].fd == fd
+		       ? im->fd[i].connection
+		       : FASTPATH_VISIBLE;
+}
+
 int fastpath_file_order(int pid, int fd, int other_pid, int other_fd)
 {
 	long order = syscall(SYS_kcmp, pid, other_pid, KCMP_FILE, fd, other_fd);

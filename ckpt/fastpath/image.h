@@ -68,7 +68,8 @@ struct fastpath_connection {
 struct fastpath_fd {
 	int32_t pid, fd;
 	uint32_t connection;
-	uint32_t cloexec;
+	uint16_t cloexec;
+	uint16_t is_of_worker; /* CRIU does not restore the process; see workers/workers.h */
 };
 
 /* An epoll entry of an exported connection, with the fds that `pid` has for both. They are sorted by PID. */
@@ -121,6 +122,8 @@ void fastpath_image_close(struct fastpath_image *im);
 bool fastpath_image_valid(const struct fastpath_image *im);
 /* Returns the index of the first fd that is not before (pid, fd). It may be the number of fds. */
 size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd);
+/* Returns the connection of an fd, or FASTPATH_VISIBLE. A closed image has none. */
+uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int fd);
 /* Orders two open files as kcmp(2) does. Returns -1, 0 or 1, or -2 if they cannot be compared. */
 int fastpath_file_order(int pid, int fd, int other_pid, int other_fd);
 

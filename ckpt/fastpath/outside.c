@@ -120,6 +120,9 @@ int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 	if (err)
 		return report_unreadable(err, error);
 	exported = count_hidden((struct range){im.fd, im.fd + fastpath_count(&im, FASTPATH_FD)});
+	for (const struct fastpath_fd *f = im.fd; f < im.fd + fastpath_count(&im, FASTPATH_FD); f++)
+		found += f->is_of_worker &&
+			 f->connection != FASTPATH_VISIBLE; /* workers have their own comparison */
 	for (; pids && *pids; pids++) {
 		struct range r = fds_of(&im, *pids);
 

@@ -157,7 +157,7 @@ static int dump(struct probe *p)
 	struct criu criu;
 	int err = criu_start(&criu, &p->job, CRIU_DUMP) ?: criu_until(&criu, CRIU_ALL_STOPPED);
 
-	err = err ?: fastpath_export(pids, IMAGES, true, p->job.error) ?: check_exported(p);
+	err = err ?: fastpath_export(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
 	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: fastpath_silence(pids, IMAGES, p->job.error);
 	err = criu_end(&criu, err);
 	if (!err)

@@ -280,7 +280,7 @@ static bool all_processes_installed(void)
 	struct stat st;
 
 	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_FD); i++)
-		size += !i || image.fd[i].pid != image.fd[i - 1].pid;
+		size += !image.fd[i].is_of_worker && (!i || image.fd[i].pid != image.fd[i - 1].pid);
 	return fstat(handover_file, &st) == 0 && (size_t)st.st_size == size;
 }
 

@@ -448,6 +448,31 @@ static bool has_changed(const struct names *names)
 	return false;
 }
 
+static int resolve_names(struct names *names, char *const *data, json_t *program, char error[CKPT_ERROR_MAX])
+{
+	remap_data_dirs(names, data);
+	remap_runtime_files(names);
+	remap_program_files(names, program);
+	return fix_names(names, error);
+}
+
+int ckpt_names_resolve(const char *images, char *const *data, json_t *program, char **paths,
+		       char error[CKPT_ERROR_MAX])
+{
+	_names_ names = {.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	int err;
+
+	for (; paths[names.n]; names.n++) {
+		names.list =
+			grow(names.list, &names.size, names.n * sizeof(*names.list), sizeof(*names.list));
+		names.list[names.n] = (struct name){.text = paths[names.n]};
+	}
+	err = resolve_names(&names, data, program, error);
+	for (size_t i = 0; i < names.n; i++)
+		paths[i] = take_ptr(names.list[i].real) ?: take_ptr(names.list[i].text);
+	return err;
+}
+
 int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX])
 {
 	_names_ names;
@@ -455,10 +480,7 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 
 	if (err)
 		return err;
-	remap_data_dirs(&names, data);
-	remap_runtime_files(&names);
-	remap_program_files(&names, program);
-	err = fix_names(&names, error);
+	err = resolve_names(&names, data, program, error);
 	if (err)
 		return err;
 	err = name_terminals(&names);

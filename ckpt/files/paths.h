@@ -46,6 +46,9 @@ void ckpt_links_remove(const pid_t *pids, char *const *data);
  * expected owners.
  */
 int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX]);
+/* Replaces each allocated path of a NULL-terminated list in the same way. */
+int ckpt_names_resolve(const char *images, char *const *data, json_t *program, char **paths,
+		       char error[CKPT_ERROR_MAX]);
 int ckpt_nofollow(bool on);
 int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */

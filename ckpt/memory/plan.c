@@ -133,6 +133,9 @@ bool plan_fits(const struct plan *plan, const struct received_area *areas)
 			return false;
 		if (e->kind == PLAN_RANGE && range_fits(e, process, &areas[e->area]))
 			continue;
+		if (e->kind == PLAN_STORE && areas[e->area].base && !areas[e->area].segment &&
+		    !areas[e->area].first)
+			continue;
 		if (e->kind != PLAN_SEGMENT || !areas[e->area].segment ||
 		    areas[e->area].segment->inode != e->segment.inode)
 			return false;

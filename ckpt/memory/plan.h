@@ -19,14 +19,17 @@
 #define MEMORY_PLAN_FILE "memory-plan"
 #define MEMORY_FLAGS_ENV "SSI_MEMORY_FLAGS" /* dump: the ID of the BPF iterator over the flags of mappings */
 
-enum plan_kind { PLAN_PROCESS = 1, PLAN_RANGE, PLAN_SEGMENT };
+enum plan_kind { PLAN_PROCESS = 1, PLAN_RANGE, PLAN_SEGMENT, PLAN_STORE };
 
-/* PIDs are those of the images. The ranges of a process follow it, sorted by address. The segments come last. */
+/*
+ * PIDs are those of the images. The ranges of a process follow it, sorted by address. After the processes comes the
+ * store, which has the pages of the worker processes, if there are any. The segments come last.
+ */
 struct plan_entry {
 	uint32_t kind;
 	union {
 		int32_t pid;   /* of a process */
-		uint32_t area; /* of a range or a segment */
+		uint32_t area; /* of the other kinds */
 	};
 	union {
 		struct {

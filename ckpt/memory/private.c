@@ -2,8 +2,10 @@
 /* Tracks the private anonymous memory of the large processes. private_ranges.c follows their mappings. */
 #include <errno.h>
 #include <inttypes.h>
+#include <linux/kcmp.h>
 #include <search.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 #include "ckpt/memory/private_ranges.h"
 #include "userland/lib/kernel/procfs.h"
@@ -20,6 +22,11 @@ static void *processes_by_pid;
 #define each_tracked(p) for (struct process *p = processes; p; p = p->next)
 
 /* ---- processes ---- */
+
+bool tracker_borrows_memory(pid_t pid)
+{
+	return syscall(SYS_kcmp, pid, procfs_stat(pid).parent, KCMP_VM, 0, 0) == 0;
+}
 
 static uint64_t proportional_bytes(pid_t pid)
 {
@@ -48,12 +55,17 @@ static struct process *find_process(pid_t pid)
 	return p ? *p : NULL;
 }
 
-static void attach(pid_t pid)
+bool private_tracks(pid_t pid)
+{
+	return find_process(pid);
+}
+
+static void attach(pid_t pid, bool may_share)
 {
 	struct process fresh = {.next = processes, .pid = pid};
 	_close_ int pagemap = -1, memory = -1;
 
-	if (find_process(pid) || !private_eligible_bytes(pid, true))
+	if (find_process(pid) || !private_eligible_bytes(pid, may_share))
 		return;
 	pagemap = pagemap_open(pid);
 	memory = memory_open(pid);
@@ -63,6 +75,11 @@ static void attach(pid_t pid)
 	fresh.memory = take_fd(memory);
 	processes = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 	must(tsearch(processes, &processes_by_pid, tracker_by_pid));
+}
+
+void private_attach_parent(pid_t pid)
+{
+	attach(pid, false);
 }
 
 void private_forget_others(const pid_t *pids)
@@ -153,7 +170,7 @@ uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
 	if (stage < STAGE_FROZEN)
 		private_forget_others(NULL);
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
-		attach(*pids);
+		attach(*pids, true);
 	each_tracked(p) {
 		if (stage < STAGE_FROZEN)
 			ranges_update(p, stage);

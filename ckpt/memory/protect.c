@@ -33,6 +33,34 @@ static struct procmap_query mapping_from(int maps, uint64_t address)
 	return ioctl(maps, PROCMAP_QUERY, &query) == 0 ? query : (struct procmap_query){0};
 }
 
+int maps_open(pid_t pid)
+{
+	return open_proc(pid, "maps");
+}
+
+bool shared_mappings_next(struct shared_mappings *list)
+{
+	struct procmap_query q = {.size = sizeof(q),
+				  .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA |
+						 PROCMAP_QUERY_FILE_BACKED_VMA | PROCMAP_QUERY_VMA_SHARED,
+				  .query_addr = list->map.end,
+				  .vma_name_size = sizeof(list->path),
+				  .vma_name_addr = (uintptr_t)list->path};
+
+	*list->path = '\0';
+	if (ioctl(list->maps, PROCMAP_QUERY, &q) < 0) {
+		if (errno != ENAMETOOLONG)
+			return false;
+		q.vma_name_size = q.vma_name_addr = 0;
+		if (ioctl(list->maps, PROCMAP_QUERY, &q) < 0)
+			return false;
+	}
+	list->map = (struct procfs_map){
+		q.vma_start, q.vma_end, q.vma_offset, "---s", q.dev_major << 20 | q.dev_minor,
+		q.inode,     list->path};
+	return true;
+}
+
 bool protect_enable(int uffd, uint64_t features)
 {
 	struct uffdio_api api = {UFFD_API, WRITE_TRACKING_FEATURES | features};
@@ -62,7 +90,7 @@ static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
  */
 int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
 {
-	_close_ int maps = open_proc(pid, "maps");
+	_close_ int maps = maps_open(pid);
 	const struct procmap_query now = mapping_from(maps, start);
 	const uint64_t next = limit > end ? mapping_from(maps, now.vma_end).vma_start : 0;
 	const uint64_t free_pages = next > now.vma_end ? (next - now.vma_end) / MEMORY_PAGE : 0;

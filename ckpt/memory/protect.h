@@ -7,10 +7,13 @@
 #ifndef SSI_CKPT_MEMORY_PROTECT_H
 #define SSI_CKPT_MEMORY_PROTECT_H
 
+#include <limits.h>
 #include <linux/fs.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
+
+#include "userland/lib/kernel/procfs.h"
 
 #define PAGE_EXISTS (PAGE_IS_PRESENT | PAGE_IS_SWAPPED)
 
@@ -45,6 +48,15 @@ bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages
 uint64_t pagemap_count_data(int pagemap, uint64_t start, uint64_t end);
 /* Looks for pages that MADV_GUARD_INSTALL has replaced. */
 bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end);
+
+/* Lists the shared mappings of an address space, even after its process has exited. Only `maps` must be set. */
+struct shared_mappings {
+	int maps;
+	struct procfs_map map;
+	char path[PATH_MAX];
+};
+int maps_open(pid_t pid);
+bool shared_mappings_next(struct shared_mappings *list);
 
 /* Calls `fn` for each region that `query` selects. Returns 0 or -errno. */
 typedef void pagemap_fn(void *arg, const struct page_region *region);

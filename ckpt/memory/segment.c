@@ -150,12 +150,13 @@ static bool describe_sysv(struct segment_file *s, pid_t pid)
 	return read_key(s, &s->description.key);
 }
 
-static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map *map)
+static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map *map, bool takes_small_files)
 {
 	s->description = (struct memory_segment){
 		.size = (uint64_t)s->st.st_size, .inode = s->st.st_ino, .kind = segment_kind_of(map)};
 	if (!segment_is_mapped_by(s, map) || !S_ISREG(s->st.st_mode) || !s->st.st_size ||
-	    (uint64_t)s->st.st_blocks * S_BLKSIZE < MIN_BYTES)
+	    ((uint64_t)s->st.st_blocks * S_BLKSIZE < MIN_BYTES &&
+	     !(takes_small_files && s->description.kind == SEGMENT_POSIX)))
 		return false;
 	if (s->description.kind == SEGMENT_SYSV)
 		return describe_sysv(s, pid);
@@ -163,7 +164,7 @@ static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map 
 						    : describe_memfd(s, map->path);
 }
 
-bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map)
+bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map, bool takes_small_files)
 {
 	char path[96];
 
@@ -172,7 +173,7 @@ bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *ma
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
 	*s = (struct segment_file){.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOATIME),
 				   .ipc = -1};
-	if (fstat(s->fd, &s->st) == 0 && describe(s, pid, map))
+	if (fstat(s->fd, &s->st) == 0 && describe(s, pid, map, takes_small_files))
 		return true;
 	segment_close(s);
 	return false;

@@ -23,8 +23,11 @@ void segment_use_ipc_of(pid_t init);
 enum segment_kind segment_kind_of(const struct procfs_map *map);
 dev_t segment_device_of(const struct procfs_map *map);
 bool segment_is_mapped_by(const struct segment_file *s, const struct procfs_map *map);
-/* Returns false unless the mapping belongs to a segment that has enough data. Fills in `st` in either case. */
-bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map);
+/*
+ * Returns false unless the mapping belongs to a segment that has enough data. Fills in `st` in either case. With
+ * `takes_small_files`, any file in /dev/shm has enough, because archiving it would take longer.
+ */
+bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map, bool takes_small_files);
 void segment_close(struct segment_file *s);
 
 /* Returns the size of everything in the private /dev/shm, and in the System V segments of the application's process. */

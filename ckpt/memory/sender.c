@@ -407,6 +407,12 @@ static uint32_t read_run(const struct area *a, uint32_t at, uint32_t count)
 	return count;
 }
 
+static void count_batch(void)
+{
+	out.read += batch.n * MEMORY_PAGE;
+	out.hooks->progress(out.read, out.read > out.expected ? out.read : out.expected);
+}
+
 /* Returns a mask of the pages in the batch that could not be read. */
 static uint64_t read_batch(const struct area *a)
 {
@@ -419,8 +425,7 @@ static uint64_t read_batch(const struct area *a)
 		if (got < run)
 			failed |= 1ULL << (i + got++);
 	}
-	out.read += batch.n * MEMORY_PAGE;
-	out.hooks->progress(out.read, out.read > out.expected ? out.read : out.expected);
+	count_batch();
 	return failed;
 }
 
@@ -455,9 +460,8 @@ static void put_pages(const struct area *a, uint32_t count)
 }
 
 /* The hashes are computed from the copy that is sent, so they are right even if the application writes. */
-static bool send_batch(struct area *a, bool keep)
+static bool send_batch(struct area *a, uint64_t failed, bool keep)
 {
-	const uint64_t failed = read_batch(a);
 	uint32_t changed = 0;
 
 	for (uint32_t i = 0; i < batch.n; i++) {
@@ -507,7 +511,36 @@ bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep)
 				collapse_if_dense(a, block = i / MEMORY_HUGE_PAGES);
 			batch.number[batch.n++] = i;
 		}
-		readable &= send_batch(a, keep);
+		readable &= send_batch(a, read_batch(a), keep);
+	}
+	return readable;
+}
+
+/* Returns a mask as read_batch() does. */
+static uint64_t read_scattered(int memory, const struct area_page *pages)
+{
+	uint64_t failed = 0;
+
+	for (uint32_t i = 0, run; i < batch.n; i += run) {
+		for (run = 1;
+		     i + run < batch.n && pages[i + run].address == pages[i].address + run * MEMORY_PAGE;)
+			run++;
+		if (pread(memory, (char *)batch.page + i * MEMORY_PAGE, run * MEMORY_PAGE,
+			  (off_t)pages[i].address) != (ssize_t)(run * MEMORY_PAGE))
+			failed |= ~0ULL >> (64 - run) << i;
+	}
+	count_batch();
+	return failed;
+}
+
+bool area_store(struct area *a, int memory, const struct area_page *pages, size_t n)
+{
+	bool readable = true;
+
+	for (size_t done = 0; done < n && !out.err; done += batch.n) {
+		for (batch.n = 0; batch.n < MEMORY_BATCH && done + batch.n < n; batch.n++)
+			batch.number[batch.n] = pages[done + batch.n].number;
+		readable &= send_batch(a, read_scattered(memory, pages + done), false);
 	}
 	return readable;
 }

@@ -80,6 +80,13 @@ unsigned int area_recognise(const struct area *a, uint32_t first, uint32_t count
  */
 bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep);
 
+/* Reads the addresses from /proc/PID/mem, and sends the pages that differ. Returns false if one was unreadable. */
+struct area_page {
+	uint64_t address;
+	uint32_t number;
+};
+bool area_store(struct area *a, int memory, const struct area_page *pages, size_t n);
+
 /* Make the target compare its pages with the present contents, or with zeros. */
 void area_verify(struct area *a, uint32_t first, uint32_t end);
 void area_verify_zero(struct area *a, uint32_t first, uint32_t end);

@@ -3,37 +3,36 @@
  * Tracks large shared memory segments. The changed pages of a segment are those that
  * any process has written through its mapping, here called a view.
  *
- * The page tables are the only evidence of a write. A process takes that evidence with it when it exits, calls
- * exec or unmaps a view, and a new child has no tracking yet. Each of these events therefore causes a comparison
- * of all pages. So does a short shmat(), which the status of a System V segment reveals. Memfds and files can also be
+ * The page tables are the only evidence of a write; see mappers.h. Where it is lost, all pages are compared. That
+ * includes a short shmat(), which the status of a System V segment reveals. Memfds and files can also be
  * written through a descriptor or a short-lived mapping without a trace, so they are compared in every round.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <search.h>
 #include <string.h>
 
 #include "ckpt/images/images.h"
+#include "ckpt/memory/mappers.h"
 #include "ckpt/memory/protect.h"
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
-#include "ckpt/memory/view_events.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define VIEWS_MAX	128 /* of a tracked segment; the page tables of each take 0.2 % of its size */
-#define AVAILABLE_SHARE 4   /* all of them may take a quarter of the available memory */
+#define DENSE_VIEWS_MAX 32 /* the page tables of each take 0.2 % of the segment */
+#define AVAILABLE_SHARE 4  /* all of them may take a quarter of the available memory */
 #define LISTINGS_MAX	8
 
 struct segment {
 	struct segment *next;
 	struct area *area;
 	struct segment_file file;
-	bool tracked;  /* otherwise it is compared in every round */
+	enum shared_tracking tracking;
+	bool has_registered_views;
 	bool guarded;  /* it has guard pages, which only CRIU can restore */
 	bool attached; /* it may have been written through a mapping that is not a view */
 	unsigned int views;
@@ -43,18 +42,10 @@ struct view {
 	pid_t pid;
 	struct segment *segment;
 	uint64_t start, end, offset;
-};
-
-/* An address space with registered views. */
-struct mapper {
-	pid_t pid;
-	struct mapper *next;
-	int uffd, pagemap;
+	int pagemap; /* during a scan */
 };
 
 static struct segment *segments;
-static struct mapper *mappers;
-static void *mappers_by_pid;
 static uint64_t compared;
 static struct {
 	struct view *list;
@@ -73,16 +64,17 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 
 	each_segment(s)
 		n++;
-	if (n == SEGMENTS_MAX || !segment_open(&fresh.file, pid, map))
+	if (n == SEGMENTS_MAX || !segment_open(&fresh.file, pid, map, n < SEGMENTS_MAX / 2))
 		return NULL;
-	fresh.tracked = !segment_has_descriptor(&fresh.file);
+	fresh.tracking = segment_has_descriptor(&fresh.file) ? TRACKING_NONE : TRACKING_DENSE;
 	fresh.area = area_new_shared(fresh.file.fd, &fresh.file.description);
 	if (!fresh.area) {
 		segment_close(&fresh.file);
 		return NULL;
 	}
 	fresh.area->keeps_zeros = segment_has_descriptor(&fresh.file); /* they may have been preallocated */
-	view_events_raise();					       /* nothing has been sent yet */
+	if (fresh.tracking)
+		evidence_set_lost(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
 
@@ -132,29 +124,46 @@ static void mark_all(const struct segment *s)
 
 /* ---- views ---- */
 
+static bool has_tracked_segment(void)
+{
+	each_segment(s)
+		if (s->tracking)
+			return true;
+	return false;
+}
+
+static struct segment *find_segment(const struct procfs_map *map)
+{
+	struct segment *s = segments;
+
+	while (s && !segment_is_mapped_by(&s->file, map))
+		s = s->next;
+	return s;
+}
+
 /* Returns false if the process has exited. It may have left a child that the listing lacks. */
 static bool list_views_of(pid_t pid, bool may_add)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
-	struct procfs_map map;
+	_close_ int maps = maps_open(pid);
+	struct shared_mappings list = {maps};
+	const struct procfs_map *map = &list.map;
+	const size_t first = views.n;
 
-	while (procfs_next_map(&maps, &map)) {
-		struct segment *s = segments;
+	while (shared_mappings_next(&list)) {
+		struct segment *s = find_segment(map)
+					    ?: may_add && segment_kind_of(map) ? new_segment(pid, map)
+									       : NULL;
 
-		if (!segment_kind_of(&map))
-			continue;
-		while (s && !segment_is_mapped_by(&s->file, &map))
-			s = s->next;
-		if (!s && may_add)
-			s = new_segment(pid, &map);
-		if (!s || tracker_borrows_memory(pid))
+		if (!s || (views.n == first && tracker_borrows_memory(pid)))
 			continue;
 		s->views++;
 		views.list =
 			grow(views.list, &views.size, views.n * sizeof(struct view), sizeof(struct view));
-		views.list[views.n++] = (struct view){pid, s, map.start, map.end, map.offset};
+		views.list[views.n++] = (struct view){pid, s, map->start, map->end, map->offset};
 	}
-	return maps.file;
+	if (views.n == first && has_tracked_segment() && mappers_is_headless(pid))
+		evidence_set_lost();
+	return maps >= 0;
 }
 
 static bool list_views(const pid_t *pids, bool may_add)
@@ -166,49 +175,7 @@ static bool list_views(const pid_t *pids, bool may_add)
 		s->views = 0;
 	for (; *pids; pids++)
 		complete &= list_views_of(*pids, may_add);
-	each_segment(s)
-		s->tracked &= s->views <= VIEWS_MAX;
 	return complete;
-}
-
-static struct mapper *find_mapper(pid_t pid)
-{
-	struct mapper **m = tfind(&pid, &mappers_by_pid, tracker_by_pid);
-
-	return m ? *m : NULL;
-}
-
-static struct mapper *attach(pid_t pid)
-{
-	struct mapper fresh = {.next = mappers, .pid = pid};
-	_close_ int pagemap = pagemap_open(pid);
-
-	if (pagemap < 0 || !protect_attach(pid, VIEW_EVENTS, &fresh.uffd, 1))
-		return NULL;
-	if (view_events_add(fresh.uffd) < 0) {
-		close(fresh.uffd);
-		return NULL;
-	}
-	fresh.pagemap = take_fd(pagemap);
-	mappers = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
-	must(tsearch(mappers, &mappers_by_pid, tracker_by_pid));
-	return mappers;
-}
-
-static void forget_exited(void)
-{
-	for (struct mapper **link = &mappers, *m; (m = *link);) {
-		if (pagemap_is_alive(m->pagemap)) {
-			link = &m->next;
-			continue;
-		}
-		*link = m->next;
-		tdelete(m, &mappers_by_pid, tracker_by_pid);
-		view_events_raise();
-		view_events_close(m->uffd);
-		close(m->pagemap);
-		free(m);
-	}
 }
 
 static void look_for_guards(const struct view *v, int pagemap, uint64_t start, uint64_t end)
@@ -216,24 +183,53 @@ static void look_for_guards(const struct view *v, int pagemap, uint64_t start, u
 	v->segment->guarded |= pagemap_has_guard(pagemap, start, end);
 }
 
-/* Without page tables, a written huge page could be unmapped without a trace, so all addresses are protected. */
+/* Without page tables, a written huge page could be unmapped without a trace, so dense tracking protects everything. */
 static bool register_view(const struct view *v, enum tracker_stage stage)
 {
-	const struct mapper *m = find_mapper(v->pid) ?: stage == STAGE_ATTACHES ? attach(v->pid) : NULL;
+	const struct mapper *m = mappers_find(v->pid)
+					 ?: stage == STAGE_ATTACHES ? mappers_attach(v->pid)
+								    : NULL;
 	_close_ int pagemap = pagemap_open(v->pid);
 
 	look_for_guards(v, pagemap, v->start, v->end);
 	return m && stage < STAGE_FROZEN &&
 	       protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
-	       protect_all(m->uffd, v->start, v->end);
+	       (v->segment->tracking == TRACKING_SPARSE || protect_all(m->uffd, v->start, v->end));
+}
+
+/* The kernel unmaps a large page of shared memory when it splits it. */
+static bool node_has_huge_shmem(void)
+{
+	bool found = value_read("ShmemHugePages:", 0, "/proc/meminfo");
+
+	for (int kb = 8; !found && kb < 2048; kb *= 2)
+		found = value_read(
+			"", 0, "/sys/kernel/mm/transparent_hugepage/hugepages-%dkB/stats/shmem_alloc", kb);
+	return found;
 }
 
 /* The page tables stay until their processes exit, even after a rollback. */
-bool shared_can_track(unsigned int n_views, uint64_t size)
+enum shared_tracking shared_choose_tracking(unsigned int n_views, uint64_t size, bool has_huge_pages)
 {
 	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
+	const bool fits = n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
 
-	return n_views <= VIEWS_MAX && n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
+	if (has_huge_pages || (fits && n_views <= DENSE_VIEWS_MAX))
+		return TRACKING_DENSE;
+	return !node_has_huge_shmem() ? TRACKING_SPARSE : fits ? TRACKING_DENSE : TRACKING_NONE;
+}
+
+/* Sparse tracking cannot tell an untouched page from a written one that the kernel has unmapped since. */
+static bool node_may_have_unmapped(void)
+{
+	static long long before = -1;
+	const long long now =
+		value_read("pgscan_anon ", 0, "/proc/vmstat") + value_read("pswpout ", 0, "/proc/vmstat") +
+		value_read("zswpout ", 0, "/proc/vmstat") + value_read("thp_file_alloc ", 0, "/proc/vmstat");
+	const bool has_changed = now != before;
+
+	before = now;
+	return has_changed || node_has_huge_shmem();
 }
 
 enum coverage { VIEWS_KNOWN, VIEWS_ADDED, VIEWS_MISSING };
@@ -243,12 +239,14 @@ static enum coverage register_views(enum tracker_stage stage)
 	enum coverage coverage = VIEWS_KNOWN;
 
 	each_view(v) {
-		const struct mapper *m = find_mapper(v->pid);
+		struct segment *s = v->segment;
+		const struct mapper *m = s->tracking ? mappers_find(v->pid) : NULL;
 
-		if (!v->segment->tracked || (m && pagemap_is_registered(m->pagemap, v->start)))
-			continue;
-		v->segment->tracked = shared_can_track(v->segment->views, v->segment->file.description.size);
-		if (!v->segment->tracked)
+		if (s->tracking && !s->has_registered_views)
+			s->tracking = shared_choose_tracking(s->views, s->file.description.size,
+							     s->file.description.huge_shift);
+		s->has_registered_views = true;
+		if (!s->tracking || (m && pagemap_is_registered(m->pagemap, v->start)))
 			continue;
 		if (!register_view(v, stage))
 			coverage = VIEWS_MISSING;
@@ -256,6 +254,57 @@ static enum coverage register_views(enum tracker_stage stage)
 			coverage = VIEWS_ADDED;
 	}
 	return coverage;
+}
+
+static void note_written(void *arg, const struct page_region *region)
+{
+	const struct view *v = arg;
+	const uint64_t first = (region->start - v->start + v->offset) / MEMORY_PAGE;
+	const uint64_t end = first + (region->end - region->start) / MEMORY_PAGE;
+
+	if (first < v->segment->area->pages)
+		area_mark(v->segment->area, (uint32_t)first, end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
+	if (region->categories & PAGE_IS_SWAPPED || v->segment->tracking == TRACKING_DENSE)
+		look_for_guards(v, v->pagemap, region->start, region->end);
+}
+
+static void scan_tracked(struct view *v, const struct mapper *m, bool protects)
+{
+	const bool is_sparse = v->segment->tracking == TRACKING_SPARSE;
+	const struct pm_scan_arg written = {.flags = protects ? PM_SCAN_WP_MATCHING : 0,
+					    .category_mask = PAGE_IS_WRITTEN,
+					    .category_anyof_mask = is_sparse ? PAGE_EXISTS : 0,
+					    .return_mask = is_sparse ? PAGE_IS_SWAPPED : PAGE_IS_WRITTEN};
+
+	v->pagemap = m->pagemap;
+	if (pagemap_scan(m->pagemap, v->start, v->end, written, note_written, v) < 0)
+		evidence_set_lost();
+}
+
+static void scan_view(struct view *v, enum tracker_stage stage)
+{
+	const struct mapper *m = v->segment->tracking ? mappers_find(v->pid) : NULL;
+	_close_ int pagemap = v->segment->tracking ? -1 : pagemap_open(v->pid);
+
+	if (m)
+		scan_tracked(v, m, stage < STAGE_FROZEN);
+	else if (!v->segment->tracking)
+		look_for_guards(v, pagemap, v->start, v->end);
+}
+
+static void scan_retired(const struct mapper *m)
+{
+	struct shared_mappings list = {m->maps};
+
+	while (shared_mappings_next(&list)) {
+		struct view v = {m->pid, find_segment(&list.map), list.map.start, list.map.end,
+				 list.map.offset};
+
+		if (v.segment && v.segment->tracking && pagemap_is_registered(m->pagemap, v.start))
+			scan_tracked(&v, m, false);
+		else if (v.segment && v.segment->tracking)
+			evidence_set_lost();
+	}
 }
 
 /* An unregistered process raises no event when it forks. */
@@ -282,16 +331,16 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		bool complete = true;
 		enum coverage coverage;
 
-		forget_exited();
-		unseen |= view_events_take();
-		if (unseen && mappers && stage < STAGE_FROZEN) {
+		mappers_retire(scan_retired);
+		unseen |= evidence_take_lost();
+		if (unseen && mappers_exist() && stage < STAGE_FROZEN) {
 			complete = settle_calls(pids, hooks->interrupted);
 			free(pids);
 			pids = must(hooks->pids());
 		}
 		complete &= list_views(pids, stage < STAGE_FROZEN);
 		coverage = register_views(stage);
-		if (unseen && mappers && stage < STAGE_FROZEN)
+		if (unseen && mappers_exist() && stage < STAGE_FROZEN)
 			complete &= is_still(hooks, pids);
 		if (coverage == VIEWS_KNOWN && (complete || !unseen))
 			return unseen;
@@ -299,35 +348,18 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		if (coverage == VIEWS_MISSING || hooks->interrupted(0))
 			break;
 	}
-	view_events_raise();
+	evidence_set_lost();
 	return true;
 }
 
 /* ---- rounds ---- */
 
-static void note_written(void *arg, const struct page_region *region)
+static bool has_sparse_segment(void)
 {
-	const struct view *v = arg;
-	const uint64_t first = (region->start - v->start + v->offset) / MEMORY_PAGE;
-	const uint64_t end = first + (region->end - region->start) / MEMORY_PAGE;
-
-	if (first < v->segment->area->pages)
-		area_mark(v->segment->area, (uint32_t)first, end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
-	look_for_guards(v, find_mapper(v->pid)->pagemap, region->start, region->end);
-}
-
-static void scan_view(struct view *v, enum tracker_stage stage)
-{
-	const struct pm_scan_arg written = {.flags = stage < STAGE_FROZEN ? PM_SCAN_WP_MATCHING : 0,
-					    .category_mask = PAGE_IS_WRITTEN,
-					    .return_mask = PAGE_IS_WRITTEN};
-	const struct mapper *m = find_mapper(v->pid);
-	_close_ int pagemap = v->segment->tracked ? -1 : pagemap_open(v->pid);
-
-	if (!v->segment->tracked)
-		look_for_guards(v, pagemap, v->start, v->end);
-	else if (m && pagemap_scan(m->pagemap, v->start, v->end, written, note_written, v) < 0)
-		view_events_raise();
+	each_segment(s)
+		if (s->tracking == TRACKING_SPARSE)
+			return true;
+	return false;
 }
 
 uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage)
@@ -340,13 +372,17 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 		return 0;
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_outdated);
+	else
+		mappers_end_forks();
 	unseen = update_views(hooks, stage);
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_unmapped);
 	for (size_t i = 0; i < views.n && !hooks->interrupted(0); i++)
 		scan_view(&views.list[i], stage);
-	forget_exited();
-	unseen |= view_events_pending();
+	mappers_retire(scan_retired);
+	if (has_sparse_segment() && node_may_have_unmapped())
+		evidence_set_lost(); /* also for the next round, because the kernel counts a page before it unmaps it */
+	unseen |= evidence_is_lost();
 	each_segment(s) {
 		bool whole;
 
@@ -354,7 +390,7 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 			sender_fail(-EAGAIN, "the application has added guard pages to its shared memory");
 		if (stage < STAGE_FROZEN)
 			s->attached = segment_may_have_other_views(&s->file, s->views);
-		whole = unseen || !s->tracked || s->attached;
+		whole = unseen || !s->tracking || s->attached;
 		if (!s->guarded && whole)
 			mark_all(s);
 		*(whole ? &compared : &bytes) += area_marked_bytes(s->area, 0, s->area->pages);

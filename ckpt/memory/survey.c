@@ -13,7 +13,7 @@
 #include "userland/lib/loaders/task_state.h"
 #include "userland/lib/util/cleanup.h"
 
-#define WORTHWHILE_BYTES (16ULL << 20)
+#define WORTHWHILE_BYTES (4ULL << 20)
 #define NOTE_MIN_BYTES	 (64ULL << 20)
 
 /* ---- shared memory ---- */
@@ -22,7 +22,7 @@ struct found_segment {
 	uint64_t device, inode, kind; /* the key */
 	uint64_t size, bytes;	      /* both are 0 if the tracker would not take it */
 	unsigned int views;
-	bool has_descriptor;
+	bool has_descriptor, has_huge_pages;
 };
 
 struct segments {
@@ -58,7 +58,7 @@ static void add_view(struct segments *all, pid_t pid, const struct procfs_map *m
 
 	if (s->views++)
 		return;
-	is_taken = segment_open(&file, pid, map);
+	is_taken = segment_open(&file, pid, map, false);
 	if (s->kind == SEGMENT_MEMFD)
 		all->in_memfds += (uint64_t)file.st.st_blocks * S_BLKSIZE;
 	if (!is_taken)
@@ -66,6 +66,7 @@ static void add_view(struct segments *all, pid_t pid, const struct procfs_map *m
 	if (all->taken++ < SEGMENTS_MAX) {
 		s->size = file.description.size;
 		s->bytes = (uint64_t)file.st.st_blocks * S_BLKSIZE;
+		s->has_huge_pages = file.description.huge_shift;
 		s->has_descriptor = segment_has_descriptor(&file);
 	}
 	segment_close(&file);
@@ -90,7 +91,7 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 	all->tracked += s->bytes;
 	if (s->has_descriptor)
 		all->survey->bytes[SURVEY_DESCRIPTOR] += s->bytes;
-	else if (!shared_can_track(s->views, s->size))
+	else if (shared_choose_tracking(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
 		all->survey->bytes[SURVEY_CROWDED] += s->bytes;
 }
 
@@ -148,20 +149,26 @@ static void leave_shared_to_criu(struct survey *s, uint64_t in_segments)
 	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_CROWDED] = 0;
 }
 
-struct survey survey_memory(const pid_t *pids, pid_t ipc_init, bool has_alternative)
+struct survey survey_memory(const pid_t *pids, const pid_t *others, pid_t ipc_init, bool has_alternative)
 {
 	uint64_t anonymous = 0, in_segments, tracked = 0;
+	const bool has_workers = others != pids;
 	struct survey s = {0};
+	bool can_track;
 
-	for (const pid_t *pid = pids; *pid; pid++)
+	for (const pid_t *pid = others; *pid; pid++)
 		anonymous += anonymous_bytes(*pid);
 	segment_use_ipc_of(ipc_init);
 	in_segments = survey_shared(&s, pids);
 	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
-	if (s.total >= WORTHWHILE_BYTES && write_tracking_works() && task_flags_reader())
-		tracked = in_segments + survey_private(&s, pids, anonymous);
-	s.pays = tracked >= WORTHWHILE_BYTES && (!has_alternative || tracked >= anonymous / 2);
+	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
+		    task_flags_reader();
+	if (can_track)
+		tracked = in_segments + survey_private(&s, others, anonymous);
+	s.pays =
+		can_track && (has_workers || tracked >= WORTHWHILE_BYTES) &&
+		(!has_alternative || tracked >= anonymous / 2 || (has_workers && anonymous < NOTE_MIN_BYTES));
 	if (!s.pays)
 		leave_shared_to_criu(&s, in_segments);
 	for (enum survey_cause c = 0; c < SURVEY_CAUSES; c++)
@@ -176,8 +183,7 @@ void survey_add_notes(const struct survey *s, json_t *notes)
 	} texts[SURVEY_CAUSES] = {
 		[SURVEY_DESCRIPTOR] = {"in memfds or files in /dev/shm",
 				       "use anonymous or System V shared memory"},
-		[SURVEY_CROWDED] = {"of shared memory that has more than 128 mappings, or whose page tables "
-				    "would not fit into the free memory,",
+		[SURVEY_CROWDED] = {"of shared memory whose page tables would not fit into the free memory",
 				    "migrate when the application has fewer processes"},
 		[SURVEY_PROCESSES] = {"in processes that are small, are stopped or share memory after fork()",
 				      "migrate when the application has fewer such processes"},

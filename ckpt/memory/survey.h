@@ -11,7 +11,7 @@
 /* The kinds of memory that lengthen the freeze with their size. The first two are compared, and the others copied. */
 enum survey_cause {
 	SURVEY_DESCRIPTOR, /* segments that a descriptor can write */
-	SURVEY_CROWDED,	   /* segments with too many mappings */
+	SURVEY_CROWDED,	   /* segments whose page tables would take too much memory */
 	SURVEY_PROCESSES,
 	SURVEY_MAPPINGS,
 	SURVEY_SEGMENTS,
@@ -28,9 +28,10 @@ struct survey {
 
 /*
  * Call during a snapshot of the fds of `pids`. `has_alternative` means that CRIU can pre-copy the memory instead.
- * `ipc_init` is as for segment_use_ipc_of().
+ * `ipc_init` is as for segment_use_ipc_of(). `others` are the processes that are not workers (workers/workers.h); it is
+ * `pids` itself if there are too few workers to start the tracker for.
  */
-struct survey survey_memory(const pid_t *pids, pid_t ipc_init, bool has_alternative);
+struct survey survey_memory(const pid_t *pids, const pid_t *others, pid_t ipc_init, bool has_alternative);
 /* Adds a note for each cause that matters. `notes` may be NULL. */
 void survey_add_notes(const struct survey *s, json_t *notes);
 

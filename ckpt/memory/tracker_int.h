@@ -9,7 +9,7 @@
 
 #include "ckpt/memory/plan.h"
 #include "ckpt/memory/settle.h"
-#include "ckpt/memory/tracker.h"
+#include "ckpt/memory/tracker_hooks.h"
 
 #define COMPARE_SPEEDUP 8   /* comparing a page is this much faster than copying it */
 #define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
@@ -32,7 +32,7 @@ static inline int tracker_by_pid(const void *a, const void *b)
 	return *(const pid_t *)a - *(const pid_t *)b;
 }
 
-/* tracker.c. Returns true for a child of vfork(). */
+/* private.c. Returns true for a child of vfork(). */
 bool tracker_borrows_memory(pid_t pid);
 
 /*
@@ -54,6 +54,9 @@ void private_start(unsigned int flags_reader_id); /* after the first reply of th
 void private_leave_forked(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_forget_others(const pid_t *pids);
+bool private_tracks(pid_t pid);
+/* Tracks a process although it shares memory with its children, because those will be forked from it again. */
+void private_attach_parent(pid_t pid);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
 uint64_t private_eligible_bytes(pid_t pid, bool may_share);
 
@@ -68,7 +71,12 @@ void shared_name_files(void);
 uint64_t shared_compared_bytes(void);
 /* Estimates the shared memory that is left to CRIU. `resident` is the largest RssShmem of a process. */
 uint64_t shared_left_bytes(pid_t pid, uint64_t resident);
-/* Returns false if a segment of this size would be compared in every round because of its mappings. */
-bool shared_can_track(unsigned int views, uint64_t size);
+
+enum shared_tracking {
+	TRACKING_NONE,	 /* the segment is compared in every round */
+	TRACKING_DENSE,	 /* all addresses are protected, which allocates the page tables of each view */
+	TRACKING_SPARSE, /* only the pages that a process has touched are protected */
+};
+enum shared_tracking shared_choose_tracking(unsigned int views, uint64_t size, bool has_huge_pages);
 
 #endif

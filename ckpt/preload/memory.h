@@ -16,6 +16,9 @@ void memory_opened(const char *path);
 /* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
 int memory_place(int images, char error[CKPT_ERROR_MAX]);
 
+/* Returns the area with the pages of the worker processes. It has no pages if there are none. */
+const struct received_area *memory_workers_store(void);
+
 /* memory_space.c. `process` is the directory /proc/PID of a frozen process. Both return 0 or -errno. */
 int memory_space_save(int images, int process, pid_t pid);
 int memory_space_restore(int images, char error[CKPT_ERROR_MAX]);

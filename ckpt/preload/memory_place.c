@@ -40,6 +40,7 @@ static struct received_area *areas; /* NULL without a memory stream */
 static struct plan plan;
 static struct plan_heirs *heirs;
 static struct layout layout;
+static struct received_area store;
 /* Shared with all children, and indexed like the plan: the address of a process's part of the region. */
 static uint64_t *placed;
 static const struct plan_entry *self; /* the process that this one becomes, or NULL */
@@ -72,6 +73,11 @@ static void load_plan(void)
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (placed == MAP_FAILED)
 		give_up("mmap");
+	plan_each(e, &plan)
+		if (e->kind == PLAN_STORE) { /* it stays in CRIU */
+			store = areas[e->area];
+			areas[e->area] = (struct received_area){0};
+		}
 	heirs = plan_find_heirs(&plan);
 	segments_keep(&plan, areas);
 }
@@ -103,6 +109,11 @@ void memory_opened(const char *path)
 	else if (placed)
 		segments_opened(path);
 	errno = saved;
+}
+
+const struct received_area *memory_workers_store(void)
+{
+	return &store;
 }
 
 /* ---- passing the private areas down ---- */

@@ -5,6 +5,7 @@
  */
 #include "ckpt/preload/plugin.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
@@ -13,10 +14,15 @@
 #include <unistd.h>
 
 #include "ckpt/criu/criu.h"
+#include "ckpt/events/preload.h"
 #include "ckpt/events/proc_files.h"
+#include "ckpt/memory/receiver.h"
 #include "ckpt/preload/memory.h"
 #include "ckpt/preload/peers.h"
+#include "ckpt/preload/workers.h"
 #include "ckpt/task/restore.h"
+#include "ckpt/workers/fork.h"
+#include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 
@@ -48,6 +54,33 @@ static void silence_sockets(void)
 			silence_sockets_of(e.number);
 }
 
+static bool is_forking;
+
+static int fork_workers(char error[CKPT_ERROR_MAX])
+{
+	is_forking = true;
+	return workers_fork(memory_workers_store()->base, memory_workers_store()->pages, workers_hold, error);
+}
+
+/* A difference that `verify` has found is a bug, so it does not lead to another attempt. */
+static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
+{
+	char cause[CKPT_ERROR_MAX] = "the images lack its attributes";
+	const int err = tasks_restore(images, &(struct late_tasks){workers_include, fork_workers}, error);
+
+	if (err ? !is_forking || err == -EBADMSG : is_forking || !workers_are_described())
+		return err;
+	if (err)
+		snprintf(cause, sizeof(cause), "%s", error);
+	snprintf(error, CKPT_ERROR_MAX, WORKERS_FAILURE ": %.900s", cause);
+	return err ?: -EPROTO;
+}
+
+static int complete_processes(int images, char error[CKPT_ERROR_MAX])
+{
+	return memory_place(images, error) ?: proc_files_open(images, error) ?: workers_load(images, error) ?: restore_tasks(images, error);
+}
+
 /*
  * CRIU calls this for each process when all are complete and stopped; the first call handles all of them.
  * CRIU ignores errors this late, so after a failure the processes are killed here.
@@ -58,15 +91,13 @@ static int resume_late(int pid)
 	char error[CKPT_ERROR_MAX];
 
 	if (state == PENDING) {
-		state = memory_place(criu_get_image_dir(), error) ||
-					proc_files_open(criu_get_image_dir(), error) ||
-					tasks_restore(criu_get_image_dir(), error)
-				? FAILED
-				: RESTORED;
+		state = complete_processes(criu_get_image_dir(), error) ? FAILED : RESTORED;
 		if (state == FAILED && symlinkat(error, criu_get_image_dir(), CRIU_FAILURE_LINK) < 0)
 			perror(error);
-		if (state == FAILED)
+		if (state == FAILED) {
 			silence_sockets();
+			workers_kill();
+		}
 	}
 	if (state == FAILED)
 		kill(pid, SIGKILL);
@@ -85,8 +116,11 @@ static int begin(int stage)
 	return 0;
 }
 
+/* After a failed restore, CRIU kills only the processes that it knows. */
 static void end(int stage, int result)
 {
+	if (getenv(EVENTS_LOAD_ENV))
+		workers_kill();
 }
 
 EXPORTED struct {

@@ -36,6 +36,7 @@
 #include "ckpt/preload/memory.h"
 #include "ckpt/preload/mqueue.h"
 #include "ckpt/preload/sockets.h"
+#include "ckpt/preload/workers.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)
@@ -234,7 +235,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 	mode_t mode = 0;
 	va_list more;
 
-	if (fd >= 0 || memory_open_smaps(dir, path, &fd))
+	if (fd >= 0 || memory_open_smaps(dir, path, &fd) || workers_open_children(dir, path, &fd))
 		return fd;
 	if (!aio_wait_before_open(path))
 		return -1;

@@ -13,6 +13,7 @@
 #include <sys/ptrace.h>
 
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/workers.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 
@@ -43,11 +44,20 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
 		same_cpu_begin(tid);
 	} else if (request == PTRACE_DETACH) {
-		same_cpu_end();
 		blocked_call_resume(tid);
 		released_locks_keep_stopped(tid);
 	}
 	errno = saved;
+}
+
+/* Returns true if the thread is already detached. Its workers may run only after the stopped processes have stopped. */
+static bool release_early(pid_t tid)
+{
+	const bool is_released = stop_report_released(tid);
+
+	same_cpu_end();
+	workers_release(tid);
+	return is_released;
 }
 
 EXPORTED long ptrace(enum __ptrace_request request, ...)
@@ -66,7 +76,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		errno = 0;
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;
 	}
-	if (request == PTRACE_DETACH && stop_report_released(tid))
+	if (workers_have_requested(request, tid) || (request == PTRACE_DETACH && release_early(tid)))
 		return 0;
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vectors_note(tid)) {
 		errno = EOPNOTSUPP;

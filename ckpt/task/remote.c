@@ -95,7 +95,7 @@ static int begin(struct remote *r)
 	if (!saved)
 		return -ENOMEM;
 	memset(saved, 0, offsetof(struct remote_saved, stack));
-	saved->instruction = instruction_in(r->tid);
+	saved->instruction = r->instruction ?: instruction_in(r->tid);
 	if (!saved->instruction)
 		return -ENOEXEC;
 	if (registers_get(r->tid, &saved->regs) < 0 ||

@@ -18,6 +18,7 @@
 
 struct remote {
 	pid_t tid;
+	unsigned long instruction; /* the address of a system call instruction, or 0 if it must be searched */
 	struct remote_saved *saved; /* NULL before the first call */
 };
 

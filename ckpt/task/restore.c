@@ -16,6 +16,8 @@
 
 struct restore {
 	struct tasks was, is;
+	struct tasks postponed; /* the saved state of the late tasks */
+	bool restores_late;
 	int read_threads, read_ranges; /* BPF programs */
 	struct remote remote;
 	bool changed;
@@ -26,6 +28,7 @@ static void restore_free(struct restore *s)
 {
 	tasks_free(&s->was);
 	tasks_free(&s->is);
+	tasks_free(&s->postponed);
 	close_fd(&s->read_threads);
 	close_fd(&s->read_ranges);
 }
@@ -64,6 +67,7 @@ static int read_restored(struct restore *s)
 	tasks_free(&s->is);
 	err = tasks_read(&s->is, s->read_threads, 0);
 	keep_application(&s->is);
+	s->is.undos = s->restores_late ? 0 : s->is.undos; /* they belong to the other tasks */
 	for (size_t i = 0; !err && i < s->was.ranges; i++)
 		if (!i || s->was.range[i].pid != s->was.range[i - 1].pid)
 			err = tasks_read(&s->is, s->read_ranges, nested_pid_outer(s->was.range[i].pid));
@@ -197,17 +201,55 @@ static int verify(struct restore *s, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int tasks_restore(int images, char error[CKPT_ERROR_MAX])
+/* ---- the two passes ---- */
+
+static void postpone_late(struct restore *s, const struct late_tasks *late)
+{
+	struct tasks *was = &s->was;
+	size_t threads = 0, ranges = 0;
+
+	for (size_t i = 0; i < was->threads; i++)
+		if (late->include(was->thread[i].pid))
+			tasks_add_thread(&s->postponed, &was->thread[i]);
+		else
+			was->thread[threads++] = was->thread[i];
+	for (size_t i = 0; i < was->ranges; i++)
+		if (late->include(was->range[i].pid))
+			tasks_add_range(&s->postponed, &was->range[i]);
+		else
+			was->range[ranges++] = was->range[i];
+	was->threads = threads;
+	was->ranges = ranges;
+}
+
+static int run_pass(struct restore *s, char error[CKPT_ERROR_MAX])
+{
+	return read_restored(s) ?: correct(s, error) ?: verify(s, error);
+}
+
+static int restore_late(struct restore *s, const struct late_tasks *late, char error[CKPT_ERROR_MAX])
+{
+	if (!s->postponed.threads)
+		return 0;
+	tasks_free(&s->was);
+	s->was = s->postponed;
+	s->postponed = (struct tasks){0};
+	s->restores_late = true;
+	return remote_end(&s->remote) ?: late->create(error) ?: run_pass(s, error);
+}
+
+int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(restore_free) struct restore s = {.read_threads = -1, .read_ranges = -1};
-	int err, late;
+	int err, unfinished;
 
 	*error = '\0';
 	err = tasks_restore_locks(&s.remote, images, error) ?: tasks_load(&s.was, images);
+	postpone_late(&s, late);
 	if (!err && s.was.threads)
-		err = open_readers(&s, images) ?: read_restored(&s) ?: correct(&s, error) ?: verify(&s, error);
-	late = remote_end(&s.remote);
-	err = err ?: late;
+		err = open_readers(&s, images) ?: run_pass(&s, error) ?: restore_late(&s, late, error);
+	unfinished = remote_end(&s.remote);
+	err = err ?: unfinished;
 	if (err && !*error)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the attributes of the threads: %s",
 			 strerror(-err));

@@ -11,8 +11,14 @@
 #include "ckpt/task/remote.h"
 #include "ckpt/task/state.h"
 
+/* The processes that do not exist until the others are complete, because they inherit their state from those. */
+struct late_tasks {
+	bool (*include)(pid_t pid);
+	int (*create)(char error[CKPT_ERROR_MAX]);
+};
+
 /* Does all of the following. */
-int tasks_restore(int images, char error[CKPT_ERROR_MAX]);
+int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERROR_MAX]);
 
 /* compare.c. Checks that `is` has the state in `was`. Both are sorted. The error is -EXDEV. */
 int tasks_compare(const struct tasks *was, const struct tasks *is, char error[CKPT_ERROR_MAX]);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -89,7 +90,7 @@ static json_t *run_hello(const char *name)
 		app_find_pids();
 	return json_pack(
 		"{s{sI sb sb ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-		"sb sb sb si sb sb sb sb sO* sO* sO* sO* ss* sb so*}}",
+		"sb sb sb si sb sb sb sb si sO* sO* sO* sO* ss* sb so*}}",
 		"hello", "submission", (json_int_t)run.submission, "data_stream", 1, "throttle", 1, "name",
 		name, "state", run_state_name(run.state), "pid", run.pid, "main", run.main_pid, "cgroup_id",
 		(json_int_t)run.space.cgroup_id, "cgroup", run.space.cgroup, "uid", (int)run.opts.uid, "gid",
@@ -99,8 +100,8 @@ static json_t *run_hello(const char *name)
 		(json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early", 1,
 		"awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1, "permits", 1,
 		"program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight", run.opts.weight,
-		"record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1, "rules", run.opts.rules,
-		"image", run.opts.image, "settings",
+		"record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1, "workers", WORKERS_FORMAT,
+		"rules", run.opts.rules, "image", run.opts.image, "settings",
 		json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
 		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL, "starting",
 		lifecycle_may_be_unready(), "generation",

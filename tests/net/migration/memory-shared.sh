@@ -72,6 +72,8 @@ dry_run()
 }
 
 step "a dry run has no note about memory that is tracked"
+dry_run crowded
+assert_eq "$notes" "" "the notes for a segment with many mappings"
 dry_run heap sysv
 assert_eq "$notes" "" "the notes"
 tracked_ms=$memory_ms
@@ -84,7 +86,6 @@ while IFS=: read -r -u 3 kinds note; do
 	((memory_ms > tracked_ms)) || fail "the estimate has $memory_ms ms for the memory, and $tracked_ms ms without it"
 done 3<<'END'
 memfd:70 MB in memfds [^;]* compared
-crowded:66 MB of shared memory that has more than 128 mappings[^;]* compared
 forked:[0-9]+ MB in processes that [^;]* copied
 heap private_file:9[0-9] MB in [^;]* private mappings of files [^;]* copied
 heap unmapped:80 MB of shared memory that is unmapped[^;]* copied

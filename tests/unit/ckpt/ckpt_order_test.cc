@@ -18,7 +18,7 @@ extern "C" {
 #include "ckpt/events/events.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
-#include "ckpt/memory/tracker.h"
+#include "ckpt/tracker.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/processes.h"

@@ -44,6 +44,8 @@
  *              "stage" has the new value.
  *   undecided  true if the application was killed while frozen for a migration. The supervisor
  *              waits for `thaw` (the application is dead) or `discard` (it runs elsewhere).
+ *   workers    its WORKERS_FORMAT (workers.h). `check` takes this field to look for worker processes, and
+ *              reports them in "workers", and in "workers_pay" whether the tracker should take them.
  *
  * The remaining fields are true if the supervisor supports a feature:
  *
@@ -171,9 +173,10 @@
  *     `keep`, used for checkpoints, there is no fd and the images stay in `dir`. CRIU is killed if
  *     it holds the application for `limit_ms` without making progress. Reply: {"bytes"}.
  *
- * memory-track  dir, verify + fd  (running)
- *     Starts the tracker (ckpt/memory/tracker.h), which writes the memory stream to the fd. `ready` and
+ * memory-track  dir, verify, workers?, fastpath?, same_kernel? + fd  (running)
+ *     Starts the tracker (ckpt/tracker.h), which writes the memory stream to the fd. `ready` and
  *     `dump` must then have "memory_stream". With `verify`, the target compares all pages in the freeze.
+ *     With `workers`, which `ready` and `dump` must then have too, it takes worker processes from CRIU.
  *     The tracker ends with the migration, or when the requester disconnects before the freeze.
  *
  * memory-round  (running, after `memory-track`)

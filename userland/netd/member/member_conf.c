@@ -70,6 +70,8 @@ static const struct member_setting settings[] = {
 	 "how long a program may stay frozen without progress in a migration, checkpoint or restore", NULL},
 	{"memory", 0, 1, 0, false, "who copies large memory in a migration: auto (netssi, if it can) or criu",
 	 memory_words},
+	{"workers", 0, 1, 0, false, "who migrates simple child processes: auto (netssi, if it can) or criu",
+	 memory_words},
 	{"verify", 0, 1, 0, false, "on: a migration compares the copy with the original during the freeze",
 	 switch_words},
 	{"volume_repair_ms", 0, 2000000000, 1800000, false,

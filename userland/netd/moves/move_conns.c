@@ -26,13 +26,16 @@ void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here,
 	json_int_t reads = field_int(there, "conns");
 	const char *why = field_string(here, "conns_why") ?: "the supervisor is from an older release";
 
-	c->apart = writes && writes == reads && !switched_off(n) && !c->avoided;
+	c->apart = writes && writes == reads && !switched_off(n) && !c->avoided && !c->has_workers;
 	if (c->apart)
 		c->why[0] = '\0';
 	else if (switched_off(n))
 		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
 	else if (!writes)
 		snprintf(c->why, sizeof(c->why), "%s", why);
+	else if (c->has_workers)
+		snprintf(c->why, sizeof(c->why),
+			 "the fast path migrates the connections of worker processes");
 	else if (c->avoided)
 		snprintf(c->why, sizeof(c->why), "an attempt with ssi_core was rolled back");
 	else if (!reads)

@@ -12,9 +12,10 @@
 struct netd;
 
 struct move_conns {
-	bool apart;    /* ssi_core migrates the connections */
-	bool avoided;  /* an attempt with ssi_core has met new state in its freeze */
-	char why[160]; /* otherwise, the reason why not */
+	bool apart;	  /* ssi_core migrates the connections */
+	bool avoided;	  /* an attempt with ssi_core has met new state in its freeze */
+	bool has_workers; /* the module needs the restored processes before the workers exist */
+	char why[160];	  /* otherwise, the reason why not */
 };
 
 /* Returns the format version (ssi/conn.h) that this node can import, or 0 if none. */

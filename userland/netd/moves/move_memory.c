@@ -30,6 +30,7 @@ static bool open_stream(void *arg)
 		return false;
 	s->alone = s->alone && field_true(offer_of(s), "alone");
 	hello = move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false);
+	json_object_set_new(hello, "forks_workers", json_boolean(s->workers.used));
 	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
 	return move_steps_stream(s, "move-memory", hello);
 }
@@ -48,6 +49,9 @@ static bool track(void *arg)
 	s->to_undo = true;
 	request = move_image_request("memory-track", s->app);
 	json_object_set_new(request, "verify", json_boolean(s->verifies));
+	json_object_set_new(request, "workers", json_boolean(s->workers.used));
+	json_object_set_new(request, "same_kernel", json_boolean(s->workers.same_kernel));
+	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
 	return steps_supervisor_fd(&s->steps, request, stream, MOVE_PEER_MS);
 }
 

@@ -132,33 +132,39 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 }
 
 /* Returns the fields of the reply that come from the open files, which are read only once for all of them. */
-static json_t *inspect_files(const pid_t *pids, json_t *split_conns, bool with_notes, bool checkpoint)
+static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *args, bool checkpoint)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
-	json_t *notes = with_notes ? json_array() : NULL;
+	json_t *notes = field_true(args, "notes") ? json_array() : NULL;
 	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
 	json_t *reply = json_pack("{so so so* sI}", "refusals", refusals, "files",
 				  ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes, "memory",
 				  (json_int_t)ckpt_memory(pids));
 
 	if (!checkpoint)
-		migrate_memory_offer(pids, reply);
+		migrate_memory_offer(pids, field_true(args, "workers"), reply);
 	return reply;
+}
+
+pid_t *migrate_pids_without_init(const pid_t *all)
+{
+	const bool omits = run.main_pid && ckpt_can_omit_init(all, run.pid, run.main_pid);
+	size_t n = 0;
+	pid_t *pids;
+
+	while (all && all[n])
+		n++;
+	pids = must(calloc(n + 1, sizeof(*pids)));
+	for (n = 0; all && *all; all++)
+		if (!omits || *all != run.pid)
+			pids[n++] = *all;
+	return pids;
 }
 
 static json_t *inspect_size(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *all = space_pids(&run.space), *pids = migrate_pids_without_init(all);
 
-	/* ssi-init is usually not migrated. */
-	if (run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid)) {
-		pid_t *to = pids;
-
-		for (const pid_t *p = pids; *p; p++)
-			if (*p != run.pid)
-				*to++ = *p;
-		*to = 0;
-	}
 	return ckpt_size(pids);
 }
 
@@ -172,7 +178,7 @@ static json_t *inspect(json_t *args)
 	_free_ pid_t *pids = space_pids(&run.space);
 
 	node_names_set(field_string(args, "target_sockets"));
-	reply = inspect_files(pids, split_conns, field_true(args, "notes"), checkpoint);
+	reply = inspect_files(pids, split_conns, args, checkpoint);
 	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), split_conns);
 	if (!checkpoint)
@@ -181,7 +187,8 @@ static json_t *inspect(json_t *args)
 	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
 						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
-	json_object_set_new(reply, "fastpath", json_boolean(fastpath_pays(pids, &sockets)));
+	json_object_set_new(reply, "fastpath",
+			    json_boolean(fastpath_pays(pids, &sockets) || field_true(reply, "workers_pay")));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",

@@ -75,16 +75,29 @@ json_t *migrate_cpu(void)
 	return seen;
 }
 
-void migrate_cpu_import(const pid_t *pids, json_t *features)
+static void add_programs(json_t *programs, const pid_t *pids)
+{
+	for (const pid_t *p = pids; p && *p; p++) {
+		json_t *program = json_integer(exec_id(*p));
+
+		add(programs, program);
+		json_decref(program);
+	}
+}
+
+json_t *migrate_cpu_programs(const pid_t *pids)
+{
+	json_t *programs = json_array();
+
+	add_programs(programs, pids);
+	return programs;
+}
+
+void migrate_cpu_import(const pid_t *pids, json_t *features, json_t *programs)
 {
 	json_decref(inherited_features);
 	json_decref(migrated_programs);
 	inherited_features = json_incref(features);
-	migrated_programs = json_array();
-	for (const pid_t *p = pids; p && *p; p++) {
-		json_t *program = json_integer(exec_id(*p));
-
-		add(migrated_programs, program);
-		json_decref(program);
-	}
+	migrated_programs = json_is_array(programs) ? json_copy(programs) : json_array();
+	add_programs(migrated_programs, pids);
 }

@@ -190,6 +190,7 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = field_true(order, "fresh_ipc"),
 		.fastpath = field_true(order, "fastpath"),
+		.workers = field_true(order, "workers"),
 		.plain_fds = field_true(order, "plain_fds"),
 		.memory = -1,
 		.flags_reader = (unsigned int)field_int(order, "flags_reader"),

@@ -176,6 +176,7 @@ static int start_with_tracker(json_t *order)
 		return -EMFILE;
 	}
 	json_object_set_new(order, "flags_reader", json_integer(task_flags_reader()));
+	json_object_set_new(order, "workers", json_boolean(migration.terms.workers));
 	err = worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside, order,
 			    (int[]){lo_block_fd(), ends[0]}, 2);
 	if (!err)

@@ -32,6 +32,7 @@
 
 static pid_t *frozen_pids; /* from the worker's "frozen" to its "held" */
 static json_t *cpu;	   /* migrate_cpu() at the freeze */
+static json_t *programs;   /* migrate_cpu_programs(), if the target cannot see all processes in time */
 
 /*
  * Collects state in parallel with CRIU's dump, which takes long enough to inspect thousands of connections.
@@ -39,13 +40,17 @@ static json_t *cpu;	   /* migrate_cpu() at the freeze */
 void migrate_collect_state(void)
 {
 	struct ckpt_outside o = migrate_outside();
+	_free_ pid_t *of_criu = NULL;
 
 	migrate_data_frozen();
 	free(frozen_pids);
 	frozen_pids = migrate_pids();
-	ckpt_dump_inspect(&o, frozen_pids);
+	of_criu = ckpt_dump_criu_pids(&o, frozen_pids);
+	ckpt_dump_inspect(&o, of_criu);
 	json_decref(cpu);
 	cpu = migrate_cpu();
+	json_decref(programs);
+	programs = migration.terms.workers ? migrate_cpu_programs(frozen_pids) : NULL;
 }
 
 /* ---- Validating the images ---- */
@@ -137,6 +142,7 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 	if (!stdio)
 		return -EIO;
 	app = app_json(stdio, pipes, users);
+	json_object_set(app, "programs", programs);
 	json_object_set_new(app, "health", health_export());
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;
@@ -170,6 +176,7 @@ void migrate_held(json_t *message)
 {
 	_free_ pid_t *pids = take_ptr(frozen_pids);
 	const struct ckpt_outside o = migrate_outside();
+	_free_ pid_t *of_criu = ckpt_dump_criu_pids(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
 	const char *remedy;
 	int n;
@@ -183,7 +190,7 @@ void migrate_held(json_t *message)
 		migrate_data_last();
 	}
 	note_data();
-	n = validate_images(pids, &remedy, error) ?: migrate_locks_select(pids, error) ?: write_rest(pids, &remedy, error);
+	n = validate_images(of_criu, &remedy, error) ?: migrate_locks_select(of_criu, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
 		json_t *reply;
 
@@ -193,7 +200,7 @@ void migrate_held(json_t *message)
 				  "fast_sockets", ckpt_dump_fast_sockets(), "bytes",
 				  (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
 				  ckpt_frozen_notes(migration.dir));
-		migrate_memory_count(message, reply);
+		migrate_memory_count(message, pids, reply);
 		migrate_answer_ok(reply);
 		ckpt_dump_silence(&o, pids); /* the `send` request waits for this */
 		return;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Runs the memory tracker (ckpt/memory/tracker.h) on the source node. The tracker lives from `memory-track` to the
+ * Runs the memory tracker (ckpt/tracker.h) on the source node. The tracker lives from `memory-track` to the
  * end of the migration. Its requests are independent of the others, so they can overlap with `round`.
  */
 #include <errno.h>
@@ -8,10 +8,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "ckpt/datadir/data.h"
 #include "ckpt/memory/survey.h"
-#include "ckpt/memory/tracker.h"
+#include "ckpt/tracker.h"
 #include "ckpt/processes.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/loaders/task_state.h"
+#include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -83,6 +86,12 @@ static int track(struct jsonline *to, json_t *order, int stream)
 	supervisor = to;
 	tracker_start(stream, ipc_init(), (unsigned int)field_int(order, "flags_reader"),
 		      &(struct tracker_hooks){.pids = list_pids, .progress = progress});
+	if (field_true(order, "workers"))
+		workers_start(&(struct workers_terms){field_true(order, "fastpath"),
+						      field_true(order, "same_kernel"),
+						      field_true(order, "verify"),
+						      ckpt_data_real(run.opts.data)},
+			      run.space.init);
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
@@ -159,10 +168,31 @@ static json_t *stream_offer(const pid_t *pids, uint64_t untracked)
 			 (json_int_t)untracked);
 }
 
-void migrate_memory_offer(const pid_t *pids, json_t *reply)
+static json_t *workers_offer(const struct worker_verdicts *verdicts, const pid_t *pids)
 {
-	const struct survey survey = survey_memory(pids, ipc_init(), migrate_tracks());
+	json_t *offer = worker_verdicts_report(verdicts, pids);
 
+	json_object_set_new(offer, "format", json_integer(workers_format()));
+	if (run.space.nested)
+		json_object_set_new(offer, "why", json_string("the application runs in a container image"));
+	else if (!workers_format())
+		json_object_set_new(offer, "why",
+				    json_string("the source node is not amd64 with Linux 6.12 or later"));
+	return offer;
+}
+
+void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
+{
+	_verdicts_ verdicts = workers_survey(with_workers && !run.space.nested ? pids : NULL,
+					     ckpt_data_real(run.opts.data));
+	_free_ pid_t *others = worker_verdicts_others(&verdicts, PIDS_OF_HOST, pids);
+	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
+	const struct survey survey =
+		survey_memory(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
+	_free_ pid_t *migrated = migrate_pids_without_init(pids);
+
+	json_object_set_new(reply, "workers", workers_offer(&verdicts, migrated));
+	json_object_set_new(reply, "workers_pay", json_boolean(has_workers && survey.pays));
 	survey_add_notes(&survey, json_object_get(reply, "notes"));
 	if ((json_int_t)survey.total > field_int(reply, "memory"))
 		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
@@ -233,12 +263,15 @@ void migrate_memory_hurry(void)
 				   &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
 }
 
-void migrate_memory_count(json_t *held, json_t *reply)
+void migrate_memory_count(json_t *held, const pid_t *pids, json_t *reply)
 {
 	const json_int_t before = field_int(held, "memory_before"), frozen = field_int(held, "memory_frozen");
+	_verdicts_ verdicts = worker_verdicts_load(migration.dir);
 
 	if (!migration.terms.memory_stream)
 		return;
+	if (migration.terms.workers)
+		json_object_set_new(reply, "workers", worker_verdicts_report(&verdicts, pids));
 	json_object_update_new(reply, json_pack("{sI sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
 						"compared_bytes", field_int(held, "memory_compared"),
 						"followed_bytes", before, "memory_stream_bytes",

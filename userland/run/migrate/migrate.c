@@ -153,6 +153,7 @@ struct ckpt_outside migrate_outside(void)
 				     .accepts = !migration.terms.closed,
 				     .relays_pending = migration.terms.pending,
 				     .fastpath = migration.terms.fastpath,
+				     .workers = migration.terms.workers,
 				     .frozen_at_ms = migration.frozen_at_ms,
 				     .pids = migrate_pids,
 				     .lost = run_loss};
@@ -219,6 +220,7 @@ struct migrate_terms migrate_terms_of(json_t *args)
 		.conns_apart = field_true(args, "conns"),
 		.fastpath = field_true(args, "fastpath"),
 		.memory_stream = field_true(args, "memory_stream"),
+		.workers = field_true(args, "workers"),
 		.without_init = field_true(args, "alone"),
 		.checkpoint = field_true(args, "save"),
 		.closed = field_true(args, "close"),

@@ -61,6 +61,7 @@ struct migrate_terms {
 	/* Source only. */
 	bool fastpath;		   /* every possible target can restore the images of the fast path */
 	bool memory_stream;	   /* the tracker copies the large mappings */
+	bool workers;		   /* the tracker also takes worker processes from CRIU */
 	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
 	bool data_stream;	   /* the images omit the data directories */
 	bool closed;		   /* checkpoint without TCP connections */
@@ -113,6 +114,7 @@ struct migration {
 	/*
 	 * Target: what the restore worker can prepare before the freeze, or NULL. "sockets" has the expected
 	 * connections of the fast path, as [IPv4, IPv6], and "executed" the files for root_cache().
+	 * "forks_workers" announces worker processes.
 	 */
 	json_t *hints;
 	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
@@ -175,6 +177,8 @@ void migrate_drop_images(void);
 pid_t *migrate_pids(void);
 /* Returns a copy of the result of space_pids() without the processes that the images omit. */
 pid_t *migrate_pids_of(const pid_t *all);
+/* The same before the terms are known: ssi-init is omitted if that is possible. */
+pid_t *migrate_pids_without_init(const pid_t *all);
 /*
  * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after
  * whose restore all stdio is relayed.
@@ -218,10 +222,12 @@ void migrate_rt_priority(bool on);
 json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
- * features received with a migration (borrowed; NULL if unknown).
+ * features received with a migration (borrowed; NULL if unknown). `programs` comes from the source's
+ * migrate_cpu_programs(), and covers the worker processes, which do not exist yet.
  */
 json_t *migrate_cpu(void);
-void migrate_cpu_import(const pid_t *pids, json_t *features);
+json_t *migrate_cpu_programs(const pid_t *pids);
+void migrate_cpu_import(const pid_t *pids, json_t *features, json_t *programs);
 
 /* ---- transfer.c ---- */
 
@@ -309,7 +315,7 @@ bool migrate_parent_stale(const pid_t *pids);
 /* ---- memory.c: source ---- */
 
 /* Adds "memory_stream" and notes to the reply to `check`, and corrects "memory". Needs a snapshot of the fds. */
-void migrate_memory_offer(const pid_t *pids, json_t *reply);
+void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */
@@ -317,7 +323,7 @@ void migrate_memory_follow(int worker);
 /* Gives the tracker real-time priority. */
 void migrate_memory_hurry(void);
 /* Adds the tracker's bytes from the worker's "held" to the reply to `dump`. */
-void migrate_memory_count(json_t *held, json_t *reply);
+void migrate_memory_count(json_t *held, const pid_t *pids, json_t *reply);
 /* Ends the tracking, if there is any. A dump in progress then rolls back. */
 void migrate_memory_stop(void);
 void migrate_memory_requester_gone(unsigned int conn);

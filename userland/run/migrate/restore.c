@@ -20,6 +20,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/loaders/worker_state.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
@@ -182,7 +183,8 @@ static void restore_held(void)
 		ckpt_restore_finish(&o, pids, all);
 		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
-		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"));
+		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"),
+				   json_object_get(migration.app, "programs"));
 	}
 	ckpt_open_free(all);
 }
@@ -403,6 +405,8 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	relay_freeze(true);
 	open_sockets_prepare();
 	ckpt_tasks_prepare();
+	if (field_true(order, "forks_workers"))
+		worker_readers_load();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
 	if (err == 0)
 		err = app_pipes(child);

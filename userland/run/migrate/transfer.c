@@ -337,7 +337,8 @@ static bool begin_recv(struct supervisor_request rq, json_t *args, int fd)
 static void take_hints(json_t *args)
 {
 	json_decref(migration.hints);
-	migration.hints = json_pack("{sO* sO*}", "sockets", json_object_get(args, "sockets"), "executed",
+	migration.hints = json_pack("{sO* sO* sO*}", "sockets", json_object_get(args, "sockets"),
+				    "forks_workers", json_object_get(args, "forks_workers"), "executed",
 				    json_object_get(args, "executed"));
 	json_decref(migration.program);
 	migration.program = json_incref(json_object_get(args, "program"));

@@ -233,6 +233,29 @@ void print_notes(json_t *result)
 	json_array_foreach(json_object_get(result, "notes"), i, note) print_reason(note, "note: ");
 }
 
+#define PROCESSES_WORTH_A_LINE 5
+
+/* An application without a family of processes gets no line. */
+static void print_workers(json_t *result)
+{
+	json_t *workers = json_object_get(result, "workers"), *r;
+	const json_int_t forked = field_int(workers, "forked"), criu = field_int(workers, "criu");
+	const char *why = field_text(workers, "why");
+	size_t i;
+
+	if (!forked && !json_array_size(json_object_get(workers, "reasons")) &&
+	    (!*why || criu < PROCESSES_WORTH_A_LINE))
+		return;
+	printf("processes: %lld forked from their parents, %lld by CRIU%s%s\n", (long long)forked,
+	       (long long)criu, *why ? ", because " : "", why);
+	json_array_foreach(json_object_get(workers, "reasons"), i, r)
+	{
+		printf("  pid %lld %s", (long long)field_int(r, "pid"), field_text(r, "reason"));
+		printf(field_int(r, "processes") > 1 ? " (%lld processes)\n" : "\n",
+		       (long long)field_int(r, "processes"));
+	}
+}
+
 /* Name the network only where there is a choice. A fallback to the cluster network is reported in a note. */
 static void print_network(json_t *o)
 {
@@ -267,6 +290,7 @@ static void print_summary(json_t *o, const char *target)
 		print_ms(o, "stall_ms", "for up to", &(const char *){" "});
 	print_program(o, separator, "copied");
 	printf("\n");
+	print_workers(o);
 	print_notes(o);
 }
 
@@ -303,6 +327,7 @@ static int print_refusals(json_t *o, const char *target)
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ", "will be copied");
 		printf("\n");
+		print_workers(o);
 		print_estimate(o);
 		print_notes(o);
 		return EXIT_OK;

@@ -85,20 +85,23 @@ static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
 	return (s->data.compared ?: count(size, "data_compared")) + s->data.left;
 }
 
+#define WORKER_COST 0.1 /* in relation to a process that CRIU migrates */
+
 static struct freeze_time_work work_of(const struct move_source *s, json_t *size)
 {
+	const double share = 1 - move_workers_share(s) * (1 - WORKER_COST);
 	uint64_t frozen = frozen_memory(s);
 
 	return (struct freeze_time_work){
-		.processes = count(size, "processes"),
-		.threads = count(size, "threads"),
-		.mappings = count(size, "mappings"),
+		.processes = (uint64_t)(share * (double)count(size, "processes")),
+		.threads = (uint64_t)(share * (double)count(size, "threads")),
+		.mappings = (uint64_t)(share * (double)count(size, "mappings")),
 		.memory = frozen,
 		.copied_memory = s->memory_stream ? 0 : s->memory - frozen,
 		.connections = count(size, "connections"),
 		.fast_path = field_true(s->checked, "fastpath") &&
 			     strcmp(s->netd->conf.connections, "criu") != 0,
-		.descriptors = count(size, "descriptors"),
+		.descriptors = (uint64_t)(share * (double)count(size, "descriptors")),
 		.data_files = examined_data_files(s, size),
 		.data_bytes = read_data_bytes(s, size),
 		.data_sent = s->data.left,

@@ -30,9 +30,9 @@ static bool check_source(void *arg)
 	struct move_source *s = arg;
 
 	return steps_supervisor(&s->steps,
-				json_pack("{ss sb sb so*}", "op", "check", "notes", 1, "streams",
-					  move_localhost_relays(s), "target_sockets",
-					  move_localhost_datagrams(s)),
+				json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1, "workers",
+					  move_workers_wanted(s), "streams", move_localhost_relays(s),
+					  "target_sockets", move_localhost_datagrams(s)),
 				MOVE_CHECK_MS);
 }
 
@@ -186,6 +186,7 @@ static json_t *dry_run_answer(struct move_source *s)
 			answer, "local_connections",
 			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
 	move_conns_show(&s->conns, answer);
+	move_workers_show(s, answer);
 	move_estimate_show(s, answer);
 	return answer;
 }
@@ -222,8 +223,10 @@ static bool on_target_checked(void *arg, json_t *answer)
 		s->streams = json_object_get(s->checked, "parted");
 	move_data_stream_choose(s, answer);
 	move_program_answered(s->program, json_object_get(answer, "program"));
-	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
 	move_memory_choose(s, answer);
+	move_workers_choose(s, answer);
+	s->conns.has_workers = s->workers.used;
+	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
 	move_estimate_begin(s, json_object_get(answer, "speed"));
 	if (answer) /* a target that has rejected the request has not named its features */
 		refuse_missing_features(s, answer);

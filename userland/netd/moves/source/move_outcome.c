@@ -110,6 +110,7 @@ static json_t *source_summary(struct move_source *s)
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
 	move_conns_show(&s->conns, o);
+	move_workers_show(s, o);
 	move_estimate_show(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
 		json_object_set_new(o, "program", move_program_show(s->program));
@@ -245,7 +246,8 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
 	freeze_watch_until(s->pause, 0, "the supervisor resumes the application");
-	if (s->dumped && !s->cancel && s->again == AGAIN_NOT && move_program_ran(s->program, s->why))
+	if (s->dumped && !s->cancel && s->again == AGAIN_NOT &&
+	    (move_program_ran(s->program, s->why) || move_workers_give_up(s)))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */

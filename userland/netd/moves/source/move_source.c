@@ -138,6 +138,7 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_object_set_new(request, "to", json_string(move_source_target(s)));
 	json_object_set_new(request, "rounds", json_integer(s->sent.image_rounds));
 	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
+	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
 	json_object_set_new(request, "external", move_program_external(s->program));
 	return request;

@@ -10,6 +10,7 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_bulk.h"
 #include "userland/netd/moves/move_conns.h"
+#include "userland/netd/moves/move_workers.h"
 #include "move_converge.h"
 #include "userland/netd/moves/move_data_stream.h"
 #include "userland/netd/moves/move_decide.h"
@@ -27,7 +28,7 @@ enum move_retry {
 	AGAIN_NOT,
 	AGAIN_OPENED,	 /* the application opened a port that was not on hold */
 	AGAIN_MOMENTARY, /* its state blocked the migration, perhaps only briefly */
-	AGAIN_RAN,	 /* it was executing a program that had not been listed, perhaps only briefly */
+	AGAIN_RAN,	 /* it was executing an unlisted program, or the target did not reproduce a worker */
 };
 
 struct move_source {
@@ -57,6 +58,7 @@ struct move_source {
 	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
+	struct move_workers workers;
 	bool memory_stream;    /* the large mappings have a stream of their own; see move_memory.h */
 	bool verifies;	       /* the target compares streamed memory and data with the frozen source */
 	uint64_t memory;       /* the application's memory size in bytes */

@@ -16,6 +16,7 @@
 #include "userland/netd/moves/move_conns.h"
 #include "userland/netd/moves/move_groups.h"
 #include "userland/netd/moves/move_service.h"
+#include "userland/netd/moves/move_workers.h"
 #include "move_target.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
@@ -85,6 +86,7 @@ struct prepare_check {
 	struct netd *netd;
 	struct peer_call *call;
 	bool groups, streams, unix_peers, memory_stream, data_stream;
+	json_t *workers;
 };
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
@@ -96,12 +98,13 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		json_object_del(online, "unix_peers");
 	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
 	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb}", "refusals", refusals,
+			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals", refusals,
 				   "notes", notes, "conns", move_conns_reads(check->netd), "groups",
 				   check->groups, "streams", check->streams, "program", program, "online",
 				   online, "speed", move_estimate_speed(check->netd), "images", true,
 				   "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true,
-				   "memory_stream", check->memory_stream, "data_stream", check->data_stream));
+				   "memory_stream", check->memory_stream, "data_stream", check->data_stream,
+				   "workers", check->workers));
 	free(check);
 }
 
@@ -123,7 +126,8 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 					!home || supervisor_status(home)->streams,
 					!home || field_true(supervisor_hello(home), "unix_peers"),
 					!home || field_true(supervisor_hello(home), "memory_stream"),
-					!home || field_true(supervisor_hello(home), "data_stream")};
+					!home || field_true(supervisor_hello(home), "data_stream"),
+					move_workers_ability(home)};
 	move_check(n,
 		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
 					.files = json_object_get(request, "files"),

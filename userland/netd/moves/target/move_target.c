@@ -136,6 +136,7 @@ static json_t *recv_request(struct move_target *t, const char *op, json_t *hello
 	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
 	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
 	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
+	json_object_set(recv, "forks_workers", json_object_get(hello, "forks_workers"));
 	json_object_set(recv, "executed", json_object_get(hello, "executed"));
 	json_object_set(recv, "program", t->program);
 	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));

@@ -7,28 +7,24 @@
  * In the freeze, the tracker serves the dump worker over a socket:
  *
  *   worker                      tracker
+ *   CRIU stops the processes    examines the children that CRIU offers (workers/offer.h)
  *   tracker_tell(FROZEN)        writes the plan (plan.h), and replies
  *   tracker_await()
- *   CRIU dumps the rest         sends the last round
+ *   CRIU dumps the rest         sends the last round, and describes the worker processes
  *   tracker_tell(DUMPED)        sends what CRIU's code in the processes has changed, and replies
  *   tracker_await()             once the target has everything
  */
-#ifndef SSI_CKPT_MEMORY_TRACKER_H
-#define SSI_CKPT_MEMORY_TRACKER_H
+#ifndef SSI_CKPT_TRACKER_H
+#define SSI_CKPT_TRACKER_H
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"
+#include "ckpt/memory/tracker_hooks.h"
 
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
-
-struct tracker_hooks {
-	pid_t *(*pids)(void); /* returns the application's processes, which the tracker frees */
-	void (*progress)(uint64_t bytes, uint64_t of);
-	bool (*interrupted)(int wait_ms); /* set by the tracker */
-};
 
 struct tracker_round {
 	uint64_t bytes;	    /* sent in this round */

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The rounds of the tracker, and its exchange with the dump worker. See tracker.h. */
+#include "ckpt/tracker.h"
+
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/kcmp.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -45,9 +46,12 @@ static void resident_bytes(const pid_t *pids, uint64_t *anonymous, uint64_t *sha
 	}
 }
 
-bool tracker_borrows_memory(pid_t pid)
+static pid_t *pids_without_workers(void)
 {
-	return syscall(SYS_kcmp, pid, procfs_stat(pid).parent, KCMP_VM, 0, 0) == 0;
+	pid_t *pids = must(hooks.pids());
+
+	workers_remove_from(pids);
+	return pids;
 }
 
 /* ---- rounds ---- */
@@ -76,7 +80,7 @@ void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const 
 
 static uint64_t collect(enum tracker_stage stage)
 {
-	_free_ pid_t *pids = stage == STAGE_ATTACHES ? must(hooks.pids()) : NULL;
+	_free_ pid_t *pids = stage == STAGE_ATTACHES ? pids_without_workers() : NULL;
 	const uint64_t bytes = private_collect(pids, stage);
 
 	return bytes + (interrupted(0) ? 0 : shared_collect(&hooks, stage));
@@ -85,10 +89,14 @@ static uint64_t collect(enum tracker_stage stage)
 /* A page is read only after every write that began before its protection has ended. Returns as private_send(). */
 static uint64_t running_round(enum tracker_stage stage)
 {
-	_free_ pid_t *pids = NULL;
+	_free_ pid_t *pids = must(hooks.pids());
 	uint64_t marked, missed;
 	bool settled;
 
+	workers_precopy(pids, stage == STAGE_ATTACHES, interrupted);
+	free(take_ptr(pids));
+	if (interrupted(0))
+		return 0;
 	marked = collect(stage);
 	sender_begin(marked + shared_compared_bytes());
 	pids = must(hooks.pids());
@@ -128,10 +136,10 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 			break;
 	}
 	round->bytes = sender_take_bytes();
-	pids = must(hooks.pids());
+	pids = pids_without_workers();
 	resident_bytes(pids, &anonymous, &shared);
 	round->untracked = excess(anonymous, private_bytes()) + shared_left_bytes(*pids, shared);
-	round->untracked += shared_compared_bytes() / COMPARE_SPEEDUP;
+	round->untracked += (shared_compared_bytes() + workers_own_bytes()) / COMPARE_SPEEDUP;
 	return result(error);
 }
 
@@ -174,7 +182,7 @@ static void add_process(struct plan *plan, pid_t pid)
 static void write_plan(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ pid_t *pids = must(hooks.pids());
+	_free_ pid_t *pids = pids_without_workers();
 	struct plan plan = {0};
 	int err;
 
@@ -183,6 +191,7 @@ static void write_plan(const char *images)
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
 	plan_link_processes(&plan);
+	workers_add_to_plan(&plan);
 	shared_plan(&plan);
 	shared_omit_files(dir);
 	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
@@ -191,17 +200,21 @@ static void write_plan(const char *images)
 	plan_free(&plan);
 }
 
-static void last_round(void)
+static void last_round(const char *images)
 {
 	sender_begin(collect(STAGE_FROZEN));
 	private_send(STAGE_FROZEN, false);
 	shared_send(false);
+	workers_write_image(images);
 	sender_signal(MEMORY_URGENT); /* flushes the stream */
 }
 
 /* The kernel writes to a thread's rseq area whenever CRIU lets the thread run. */
-static void after_dump(bool verify)
+static void after_dump(const char *images, bool verify)
 {
+	_free_ pid_t *others = pids_without_workers();
+
+	workers_check_dump(images, others);
 	private_collect(NULL, STAGE_DUMPED);
 	private_send(STAGE_DUMPED, false);
 	shared_name_files();
@@ -221,6 +234,39 @@ static bool hear(int worker, enum tracker_news expected)
 	return !sender_error(NULL);
 }
 
+/* Listing takes 0.1 ms for each process, and the list no longer changes. */
+static pid_t *frozen_pids;
+
+static pid_t *copy_frozen_pids(void)
+{
+	size_t n = 0;
+
+	while (frozen_pids[n++])
+		;
+	return memcpy(must(malloc(n * sizeof(*frozen_pids))), frozen_pids, n * sizeof(*frozen_pids));
+}
+
+/* Returns true when all processes are stopped. */
+static bool serve_offers(int worker, const char *images)
+{
+	struct worker_offer offer;
+	char kind;
+
+	while (!sender_error(NULL) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
+	       (kind == OFFER_CHILD || kind == OFFER_END)) {
+		if (recv(worker, &offer, sizeof(offer), 0) == sizeof(offer))
+			workers_examine_offer(&offer);
+		else
+			workers_answer_offers(worker, images);
+	}
+	workers_end_offers();
+	if (!hear(worker, TRACKER_FROZEN))
+		return false;
+	frozen_pids = must(hooks.pids());
+	hooks.pids = copy_frozen_pids;
+	return true;
+}
+
 static void answer(int worker, struct reply *reply)
 {
 	reply->err = result(reply->error);
@@ -233,14 +279,14 @@ int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_
 
 	follow(worker);
 	reply.totals.before = sender_take_bytes();
-	if (hear(worker, TRACKER_FROZEN))
+	if (serve_offers(worker, images))
 		write_plan(images);
 	answer(worker, &reply);
 	if (!sender_error(NULL))
-		last_round();
+		last_round(images);
 	reply.totals.compared = sender_read_bytes();
 	if (hear(worker, TRACKER_DUMPED))
-		after_dump(verify);
+		after_dump(images, verify);
 	reply.totals.frozen = sender_take_bytes();
 	answer(worker, &reply);
 	return result(error);

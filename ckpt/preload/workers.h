@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The hooks for worker processes, which CRIU traces without knowing them. See ckpt/workers/workers.h. */
+#ifndef SSI_CKPT_PRELOAD_WORKERS_H
+#define SSI_CKPT_PRELOAD_WORKERS_H
+
+#include <stdbool.h>
+#include <sys/ptrace.h>
+#include <sys/types.h>
+
+/* Returns true if it has replaced the file that CRIU opens. *fd may then be -1, with errno set. */
+bool workers_open_children(int dir, const char *path, int *fd);
+/* Returns true if the request of CRIU has already been carried out for this child. */
+bool workers_have_requested(enum __ptrace_request request, pid_t tid);
+
+/* A worker stays stopped until CRIU detaches from its parent. */
+void workers_hold(pid_t parent, pid_t pid);
+void workers_release(pid_t parent);
+/* Kills the workers that are still held. */
+void workers_kill(void);
+
+#endif

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Describes the mappings of a child by their differences from those of its parent. See draft.h. */
+#include <string.h>
+#include <sys/stat.h>
+
+#include "ckpt/workers/draft.h"
+
+#define VMA_NOT_INHERITED (1ULL << 17 | 1ULL << 25) /* MADV_DONTFORK and MADV_WIPEONFORK */
+#define VMA_LOCKED	  (1ULL << 13 | 1ULL << 19)
+#define VMA_HUGETLB	  (1ULL << 22)
+#define VMA_SEALED	  (1ULL << 42 | 1ULL << 63)
+/* The program cannot observe these: the tracker's protection, the accounting and the soft-dirty bit. */
+#define VMA_INCIDENTAL (1ULL << 12 | 1ULL << 20 | 1ULL << 27)
+/* The permissions that follow from the file, and the advice that tasks_restore() gives again. */
+#define VMA_PERMISSIONS 0x78ULL
+#define VMA_ADVICE	(3ULL << 15 | 1ULL << 26 | 7ULL << 29 | VMA_NOT_INHERITED | VMA_LOCKED)
+#define VMA_KNOWN	(VMA_CREATED | VMA_INCIDENTAL | VMA_PERMISSIONS | VMA_ADVICE)
+
+static bool is_untouchable(const struct worker_vma *v)
+{
+	return v->flags & VMA_SEALED || (v->flags & VMA_HUGETLB && v->has_pages) ||
+	       (v->end > WORKER_SCRIPT && v->start < WORKER_SCRIPT + WORKER_SCRIPT_MAX) ||
+	       v->end > WORKER_ADDRESSES;
+}
+
+bool worker_mappings_prevent_fork(const struct worker_state *parent)
+{
+	vector_each(v, parent->vmas)
+		if (is_untouchable(v))
+			return true;
+	return false;
+}
+
+/* Returns true if fork() gives the child its mapping at the addresses that the two have in common. */
+static bool is_inherited(const struct worker_vma *own, const struct worker_vma *parent)
+{
+	return !((own->flags ^ parent->flags) & ~(VMA_INCIDENTAL | VMA_LOCKED)) &&
+	       !(parent->flags & VMA_NOT_INHERITED) && !own->has_policy && !parent->has_policy &&
+	       !parent->is_special && own->object == parent->object &&
+	       (!own->object || own->offset - own->start == parent->offset - parent->start);
+}
+
+/* Keeping an unrelated mapping of the parent above the start would split the child's for no gain. */
+static bool is_coincidence(const struct worker_vma *own, const struct worker_vma *parent)
+{
+	return parent->start > own->start && !own->object && !(own->flags & VMA_GROWS_DOWN) &&
+	       (!own->lineage || own->lineage != parent->lineage);
+}
+
+static void add_kept(struct worker_draft *w, uint64_t start, uint64_t end)
+{
+	struct worker_mapping *last = vector_last(w->mappings);
+
+	if (last && last->origin == ORIGIN_KEPT && last->end == start)
+		last->end = end;
+	else
+		vector_push(w->mappings, (struct worker_mapping){start, end, .origin = ORIGIN_KEPT,
+								 .file = WORKER_AS_PARENT});
+}
+
+static enum worker_obstacle describe_file(struct worker_mapping *m, const struct worker_draft *w,
+					  const struct worker_parent *p, const struct worker_vma *v)
+{
+	const struct worker_file *file;
+	char link[64];
+
+	snprintf(link, sizeof(link), "map_files/%llx-%llx", v->start, v->end);
+	file = worker_files_add(&v->name, w->pid, link, p->terms->data, &m->file);
+	m->origin = ORIGIN_FILE;
+	m->flags |= v->flags & VMA_SHARED ? v->flags & VMA_MAY_WRITE : 0;
+	return file && S_ISREG(file->mode) ? WORKER_QUALIFIES
+	       : v->flags & VMA_SHARED	   ? WORKER_MAPPING
+					   : WORKER_FILE;
+}
+
+/* A new mapping would not merge with a kept one, and mremap() fails across two. The kept one therefore grows. */
+static enum worker_obstacle add_new(struct worker_draft *w, const struct worker_parent *p,
+				    const struct worker_vma *v, uint64_t start, uint64_t end)
+{
+	struct worker_mapping m = {start,
+				   end,
+				   v->object ? v->offset + start - v->start : 0,
+				   v->flags & VMA_CREATED,
+				   ORIGIN_ANONYMOUS,
+				   WORKER_AS_PARENT};
+	enum worker_obstacle obstacle = v->flags & ~VMA_KNOWN ? WORKER_MAPPING : WORKER_QUALIFIES;
+
+	if (start > v->start)
+		m.origin = ORIGIN_EXTENDED;
+	else if (end < v->end && v->flags & VMA_GROWS_DOWN)
+		m.origin = ORIGIN_GROWN;
+	else if (v->object)
+		obstacle = obstacle ?: describe_file(&m, w, p, v);
+	vector_push(w->mappings, m);
+	return obstacle;
+}
+
+/* A child that has called exec has its vDSO at another address. The target can only move the parent's there. */
+static enum worker_obstacle add_special(struct worker_draft *w, const struct worker_parent *p,
+					const struct worker_vma *v)
+{
+	const struct worker_vma *same = worker_state_find_special(&p->state, v->offset, v->end - v->start);
+
+	if (!same)
+		return WORKER_MAPPING;
+	if (same->start == v->start) {
+		add_kept(w, v->start, v->end);
+		return WORKER_QUALIFIES;
+	}
+	vector_each(other, p->state.vmas)
+		if (other->is_special && other->start < v->end && v->start < other->end)
+			return WORKER_MAPPING;
+	vector_push(w->mappings, (struct worker_mapping){v->start, v->end, v->offset, v->flags & VMA_CREATED,
+							 ORIGIN_SPECIAL, WORKER_AS_PARENT});
+	return p->terms->same_kernel ? WORKER_QUALIFIES : WORKER_PROGRAM;
+}
+
+/* `theirs` is the parent's first mapping that may overlap. */
+static enum worker_obstacle add_ordinary(struct worker_draft *w, const struct worker_parent *p,
+					 const struct worker_vma *v, const struct worker_vma *theirs)
+{
+	enum worker_obstacle obstacle = WORKER_QUALIFIES;
+	uint64_t at = v->start;
+
+	for (; !obstacle && theirs < vector_end(p->state.vmas) && theirs->start < v->end; theirs++) {
+		if (!is_inherited(v, theirs) || is_coincidence(v, theirs))
+			continue;
+		if (at < theirs->start)
+			obstacle = add_new(w, p, v, at, theirs->start);
+		at = at > theirs->start ? at : theirs->start;
+		add_kept(w, at, theirs->end < v->end ? theirs->end : v->end);
+		at = theirs->end;
+	}
+	return obstacle ?: at < v->end ? add_new(w, p, v, at, v->end) : WORKER_QUALIFIES;
+}
+
+enum worker_obstacle worker_describe_mappings(struct worker_draft *w, const struct worker_parent *p)
+{
+	const struct worker_vma *theirs = p->state.vmas.at;
+
+	vector_each(v, w->state.vmas) {
+		enum worker_obstacle obstacle;
+
+		while (theirs < vector_end(p->state.vmas) && theirs->end <= v->start)
+			theirs++;
+		if (is_untouchable(v))
+			return WORKER_MAPPING;
+		if (v->has_lock)
+			return WORKER_LOCK;
+		obstacle = v->is_special ? add_special(w, p, v) : add_ordinary(w, p, v, theirs);
+		if (obstacle)
+			return obstacle;
+	}
+	return WORKER_QUALIFIES;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The parts of workers_fork(). The target derives a script of system calls from a worker's description and from
+ * the state of its restored parent. The new child runs it with the interpreter of thread.h. CRIU opens the worker's
+ * files, because the child may lack the permission, and passes them over a socket.
+ */
+#ifndef SSI_CKPT_WORKERS_SCRIPT_H
+#define SSI_CKPT_WORKERS_SCRIPT_H
+
+#include <sys/ptrace.h>
+
+#include "ckpt/error.h"
+#include "ckpt/workers/image.h"
+
+#define SCRIPT_CALLS (WORKER_SCRIPT + WORKER_PAGE) /* the interpreter has the first page */
+
+/* The parent and its new children share this memory and this socket, so only one child runs a script at a time. */
+struct script_channel {
+	char *memory;
+	size_t size;
+	int socket, their_socket;
+	struct worker_state parent;
+	struct __ptrace_rseq_configuration rseq; /* of the parent */
+};
+
+/* These functions return 0, or -errno with a message. */
+
+/* script.c */
+size_t script_size(const struct worker_description *w, const struct worker_state *parent);
+int script_write(const struct script_channel *channel, const struct worker_description *w,
+		 char error[CKPT_ERROR_MAX]);
+
+/* opening.c. The last two return an fd instead of 0. */
+int opening_begin(int images, const struct workers_image *image);
+void opening_end(void);
+int opening_file(const struct worker_description *w, uint32_t file, uint32_t flags,
+		 char error[CKPT_ERROR_MAX]);
+int opening_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
+		       char error[CKPT_ERROR_MAX]);
+
+/* compare.c. The error is -EXDEV. */
+int worker_compare(const struct worker_description *w, const struct worker_state *parent,
+		   char error[CKPT_ERROR_MAX]);
+
+#endif

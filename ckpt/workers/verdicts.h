@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The path that each examined child takes. The tracker writes the verdicts of the freeze to the image directory. */
+#ifndef SSI_CKPT_WORKERS_VERDICTS_H
+#define SSI_CKPT_WORKERS_VERDICTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "bpf/migrate/worker_state.h"
+#include "userland/lib/util/vector.h"
+
+struct worker_verdict {
+	int32_t pid, inner; /* on the host, and in the application's namespace */
+	uint32_t obstacle;
+};
+
+struct worker_verdicts {
+	VECTOR(struct worker_verdict) all;
+};
+
+#define _verdicts_ __attribute__((cleanup(worker_verdicts_free))) struct worker_verdicts
+void worker_verdicts_free(struct worker_verdicts *v);
+
+/* Returns 0 or -errno. */
+int worker_verdicts_save(const struct worker_verdicts *v, const char *images);
+/* Returns no verdicts if the dump has examined no child. */
+struct worker_verdicts worker_verdicts_load(const char *images);
+
+enum pid_view { PIDS_OF_HOST, PIDS_OF_APPLICATION };
+/* Both return a 0-terminated list, which the caller frees. The first one ascends. */
+pid_t *worker_verdicts_workers(const struct worker_verdicts *v, enum pid_view view);
+pid_t *worker_verdicts_others(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids);
+
+size_t worker_verdicts_count_workers(const struct worker_verdicts *v);
+/* Returns {"forked", "criu", "reasons": [{"reason", "processes", "pid"}]} for an application with these processes. */
+json_t *worker_verdicts_report(const struct worker_verdicts *v, const pid_t *pids);
+const char *worker_obstacle_text(enum worker_obstacle obstacle);
+
+#endif

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: GPL-2.0
+/* See move_workers.h. */
+#include "move_workers.h"
+
+#include <string.h>
+
+#include "userland/lib/proto/workers.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/moves/source/move_source.h"
+
+#define ATTEMPTS_WITH_WORKERS 2 /* an obstacle that only the freeze finds must not prevent the migration */
+
+json_t *move_workers_ability(struct supervisor *home)
+{
+	const bool is_current = !home || field_int(supervisor_hello(home), "workers") == WORKERS_FORMAT;
+
+	return json_pack("{si ss}", "format", is_current ? workers_format() : 0, "kernel",
+			 workers_kernel_build().text);
+}
+
+/* The value 0 of both settings is "auto". */
+bool move_workers_wanted(struct move_source *s)
+{
+	if (member_setting_uint(s->netd->member, "workers"))
+		s->workers.why = "the setting `workers` selects CRIU";
+	else if (member_setting_uint(s->netd->member, "memory"))
+		s->workers.why = "the setting `memory` selects CRIU";
+	else if (s->retries >= ATTEMPTS_WITH_WORKERS)
+		s->workers.why = "an earlier attempt has failed";
+	return !s->workers.why;
+}
+
+void move_workers_choose(struct move_source *s, json_t *answer)
+{
+	json_t *here = json_object_get(s->checked, "workers"), *there = json_object_get(answer, "workers");
+
+	if (s->workers.why || !field_int(here, "forked"))
+		return;
+	if (field_int(here, "format") != field_int(there, "format"))
+		s->workers.why =
+			"the target node has another release, or is not amd64 with Linux 6.12 or later";
+	else if (!s->memory_stream || !field_true(s->checked, "workers_pay"))
+		s->workers.why = "too few processes qualify, or CRIU must pre-copy the memory";
+	s->workers.used = !s->workers.why;
+	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
+}
+
+bool move_workers_give_up(struct move_source *s)
+{
+	if (!s->workers.used || !strstr(s->why, WORKERS_FAILURE))
+		return false;
+	s->retries = ATTEMPTS_WITH_WORKERS - 1;
+	return true;
+}
+
+double move_workers_share(const struct move_source *s)
+{
+	json_t *expected = json_object_get(s->checked, "workers");
+	const double forked = field_number(expected, "forked");
+
+	return s->workers.used ? forked / (forked + field_number(expected, "criu")) : 0;
+}
+
+void move_workers_show(const struct move_source *s, json_t *result)
+{
+	json_t *workers = json_deep_copy(json_object_get(s->dumped, "workers")
+						 ?: json_object_get(s->checked, "workers"));
+
+	if (!workers) /* the supervisor is from an older release, or netd was restarted */
+		return;
+	json_object_del(workers, "format");
+	if (s->workers.why)
+		json_object_update_new(workers,
+				       json_pack("{si sI ss}", "forked", 0, "criu",
+						 field_int(workers, "forked") + field_int(workers, "criu"),
+						 "why", s->workers.why));
+	json_object_set_new(result, "workers", workers);
+}

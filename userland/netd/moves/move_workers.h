@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Decides whether a migration takes worker processes from CRIU (ckpt/workers/workers.h), and reports the result. */
+#ifndef SSI_MOVE_WORKERS_H
+#define SSI_MOVE_WORKERS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+struct move_source;
+struct supervisor;
+
+struct move_workers {
+	bool used, same_kernel;
+	const char *
+		why; /* if they are not used: a static text, or NULL if the supervisor's check has the reason */
+};
+
+/* Returns the target's part of the agreement. `home` is its existing supervisor for the application, or NULL. */
+json_t *move_workers_ability(struct supervisor *home);
+
+/* Returns true if the supervisor's check must look for workers. */
+bool move_workers_wanted(struct move_source *s);
+/* Call after move_memory_choose(). `answer` is the target's. */
+void move_workers_choose(struct move_source *s, json_t *answer);
+/* Call for a rollback. Returns true if the next attempt, which then has no workers, may succeed. */
+bool move_workers_give_up(struct move_source *s);
+/* Returns the share of the processes that the check expects to be workers. */
+double move_workers_share(const struct move_source *s);
+/* Adds the field "workers" to the result of a migration or a dry run. */
+void move_workers_show(const struct move_source *s, json_t *result);
+
+#endif

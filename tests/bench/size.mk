@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# Downtime against the size of an application's memory and data.
-BENCH_SUITES += size curve
+# Downtime against the size of an application's memory and data, and against the number of its processes.
+BENCH_SUITES += size curve workers

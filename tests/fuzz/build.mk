@@ -32,6 +32,7 @@ $(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c 
 $(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
+$(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
 $(call fuzzer,rules,userland/lib/proto/app_rules.c userland/netd/moves/check/move_probes.c \
 	userland/lib/kernel/net/node_address.c,-ljansson)

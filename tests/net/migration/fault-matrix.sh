@@ -6,8 +6,9 @@
 # aborts, exactly one copy of the server must run, its clients must keep their connections, and nothing may
 # be left behind. Set CASES="prepared kill-netd n1" (one case per line) to select cases, and CROWD
 # to add that many busy connections. BY=ssi_core expects the module to migrate them. MEGABYTES gives the server
-# that much data, which a client keeps changing.
+# that much data, which a client keeps changing. WORKERS adds a server with worker processes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/workers.sh"
 cluster_up
 gate_criu n1 "$IN_MIGRATION"
 gate_criu n3 "$IN_MIGRATION"
@@ -119,11 +120,13 @@ check_progress()
 	kill -0 "$COUNTER" 2>/dev/null || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
 	wait_for "the client makes progress" 40 counts_past "$(($(count) + 1))"
 	[ -z "${CROWD-}" ] || crowd_says '^[0-9]'
+	[ -z "${WORKERS-}" ] || client check
 }
 crowd_says() { local line=; read -r -t 130 line <&"${MANY[0]}" || :; assert_match "$line" "$1"; }
 settled() { for n in n1 n2 n3; do same_value $n moves length 0 && same_value $n apps '.[0].state' running || return 1; done; }
 copies() { local n sum=0; for n in n1 n2 n3; do sum=$((sum + $(on $n pgrep -c -x redis-server || :))); done; echo $sum; }
-one_copy() { [ "$(copies)" = 1 ]; }
+pythons() { local n; for n in n1 n2 n3; do on $n pgrep -c -f '^python3 /share/workers.py' || :; done | sort -n | xargs; }
+one_copy() { [ "$(copies)" = 1 ] && { [ -z "${WORKERS-}" ] || [ "$(pythons)" = '0 0 8' ]; }; }
 at() { get n2 apps '.[0].node'; }
 all_up() { same_value n2 nodes '[.[] | select(.state == "up")] | length' 3; }
 clean()
@@ -196,14 +199,21 @@ try()
 # Keep the fault active long enough for the migration to proceed, if it can.
 hold_fault() { on client sleep 1; }
 
-redis n1
+if [ -n "${WORKERS-}" ]; then
+	workers_install
+	on n1 ssi-run --detach --name redis-server sh -c "python3 /share/workers.py 7000 & exec redis-server --protected-mode no --save ''"
+	workers_connect
+	client open writer files events signals receiver sender memory
+else
+	redis n1
+fi
 wait_for "an answer" 5 answers
 if [ -n "${MEGABYTES-}" ]; then
 	cp "$TEST_TOP/tests/bench/redis_load.py" "$NETDIR/share/"
 	on client python3 /share/redis_load.py $VIP 6379 fill "$MEGABYTES"
 	on client python3 /share/redis_load.py $VIP 6379 write "$MEGABYTES" 2>/dev/null &
 	for n in n3 n1; do
-		on n1 netctl migrate redis-server $n -j | jq -e ".[0].memory_stream_bytes > $((MEGABYTES << 19))"
+		on n1 netctl migrate redis-server $n -j | jq -e ".[0].memory_stream_bytes > $((MEGABYTES << 19)) and .[0].workers.forked >= ${WORKERS:-0}"
 	done
 fi
 count_begin -i "${INTERVAL_MS:-5}" -c 3 -s "${SILENCE_MS:-30000}"

@@ -50,7 +50,7 @@ start()
 	on n1 ssi-run --detach --name "$name" --data "/srv/$name" nice -n 19 prlimit --nofile=256 \
 		setpriv --bounding-set -all \
 		stress-ng --verify --no-oom-adjust --timestamp --log-file "/share/$name.log" --temp-path "/srv/$name" \
-		"--$name" 1 "$@" >/dev/null
+		"--$name" "$instances" "$@" >/dev/null
 	wait_for "stress-ng starts" 10 test -s "$log"
 	works
 }
@@ -61,7 +61,7 @@ finish()
 	! has -E ' (fail|error): ' "$log" || fail "it reported errors"
 	on n1 netctl signal "$name" INT >/dev/null
 	wait_for "stress-ng exits" 10 gone
-	has 'passed: 1' "$log" || fail "it did not pass"
+	has "passed: $instances" "$log" || fail "it did not pass"
 }
 
 # migrate NODE [REASON]: a refusal for REASON is temporary, so the migration is repeated.
@@ -70,7 +70,7 @@ migrate()
 	local try
 
 	for ((try = 1; try <= TRIES; try++)); do
-		on n1 netctl migrate "$name" "$1" >/dev/null 2>"$TMP/err" && at=$1 && return
+		on n1 netctl migrate "$name" "$1" >"$TMP/out" 2>"$TMP/err" && at=$1 && return
 		[ -n "$2" ] && has -E "$2" "$TMP/err" || break
 	done
 	fail "from $at to $1: $(cat "$TMP/err")"
@@ -90,6 +90,7 @@ try()
 		for to in ${ROUTE-n2 n3 $(by_size '' '' 'n1 n3 n2')}; do
 			migrate $to "$reason"
 			works
+			((instances == 1)) || has -E '^processes: [1-9]' "$TMP/out" || fail "it had no worker processes: $(cat "$TMP/out")"
 		done
 	fi
 	finish
@@ -103,6 +104,8 @@ while read -r -u 3 line; do
 	[[ $line =~ ^([a-z][a-z0-9-]*)([^!~]*)([!~]?)\ ?(.*)$ ]] || continue
 	name=${BASH_REMATCH[1]} kind=${BASH_REMATCH[3]} reason=${BASH_REMATCH[4]}
 	read -r -a options <<<"${BASH_REMATCH[2]}"
+	instances=1
+	[[ ${options[0]-} != x* ]] || instances=${options[0]#x} options=("${options[@]:1}")
 	selected || continue
 	step "$name"
 	log=$NETDIR/share/$name.log

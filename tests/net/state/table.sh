@@ -5,10 +5,10 @@
 # Verifies that each process state in states.table is preserved by migration and by checkpoint and restore.
 # A state that cannot be migrated must be refused up front, with the same message from --dry-run and from
 # the migration, and must migrate once the suggested remedy is applied. Set STATES="daemon job" to select
-# states.
+# states. With FORKED, each case runs in a child; that variable names the cases in which the child is a worker process.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-! full || gate_criu n1
+! full || [ -n "${FORKED-}" ] || gate_criu n1
 cluster_vip
 long_lease
 tmpdir
@@ -30,7 +30,7 @@ look()
 start()
 {
 	rm -f "$DIR/$case".*
-	on n1 ssi-run --detach --name "$case" "$@" python3 /share/states.py "$case" /share/states >/dev/null ||
+	on n1 ssi-run --detach --name "$case" "$@" ${FORKED:+env STATES_IN_CHILD=1} python3 /share/states.py "$case" /share/states >/dev/null ||
 		fail "$case did not start: $(on n1 netctl logs "$case")"
 	wait_for "$case" 20 said ready
 	assert_eq "$(cat "$DIR/$case.said")" 'ready ok' "$case: $(on n1 netctl logs "$case")"
@@ -51,6 +51,14 @@ move()
 	at="after the move to $1"
 	on n1 netctl migrate "$case" "$1" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, to $1: $(cat "$TMP/out" "$TMP/err")"
 	nothing_lost
+	[ -z "${FORKED-}" ] || check_path
+}
+
+check_path()
+{
+	local expected=false
+	[[ " $FORKED " != *[[:space:]]"$case"[[:space:]]* ]] || expected=true
+	assert_eq "$(jq '.[0].workers | .forked >= 4 and (.reasons == []) == '$expected "$TMP/out")" true "$(jq -c '.[0].workers' "$TMP/out")"
 }
 
 # Verification uses up some states and recreates them. It therefore follows three migrations, of which the
@@ -61,7 +69,7 @@ moves()
 	move n1
 	move n2
 	look
-	full || return 0
+	full && [ -z "${FORKED-}" ] || return 0
 	move n3
 	move n1
 	look
@@ -114,7 +122,7 @@ state()
 		fi
 	fi
 	moves
-	[ -n "$connected" ] || ! full || restarts
+	[ -n "$connected${FORKED-}" ] || ! full || restarts
 	end
 }
 
@@ -139,7 +147,7 @@ while IFS='!' read -r words reason again <&3; do
 done 3<"$TEST_TOP/tests/net/support/states.table"
 [ ${#failed[@]} = 0 ] || fail "${#failed[@]} states: $(printf '%s; ' "${failed[@]}")"
 
-[ -z "${STATES-}" ] || exit 0
+[ -z "${STATES-}${FORKED-}" ] || exit 0
 step "a restore fails while another program holds the application's file lock"
 case=lock-flock
 start

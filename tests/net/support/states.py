@@ -6,7 +6,7 @@ Each case is a generator. It sets up the state before its first `yield` and veri
 to DIR/CASE.said followed by "ok" or the error. The word is also the value of the `yield`. On
 "remedy", the case removes the migration blocker as netctl advises.
 """
-import array, ctypes, errno, fcntl, mmap, os, pty, resource, select, signal, socket, struct, subprocess, sys, termios, threading, time
+import array, ctypes, errno, fcntl, mmap, os, pty, resource, select, signal, socket, struct, subprocess, sys, termios, threading, time, traceback
 
 socket.setdefaulttimeout(20)
 libc = ctypes.CDLL(None, use_errno=True)
@@ -923,7 +923,18 @@ def rest():
     return combined(alone, late_daemon, lock_ofd, timers, attributes)
 
 
+def become_child():
+    """Continue in a child that has enough siblings to be a worker process."""
+    for _ in range(4):
+        sleeper()
+    if os.fork():
+        os.wait()
+        sys.exit(1)
+
+
 def main():
+    if os.environ.get("STATES_IN_CHILD"):
+        become_child()
     case = globals()[sys.argv[1].replace("-", "_")]()
     next(case)
     said, at = "", "%s/%s" % (DIR, sys.argv[1])
@@ -939,7 +950,7 @@ def main():
                 if ask != "ready":
                     case.send(ask)
             except BaseException as e:
-                answer = "%s: %s" % (type(e).__name__, e)
+                answer = "%s: %s, in line %d" % (type(e).__name__, e, traceback.extract_tb(e.__traceback__)[-1].lineno)
             with open(at + ".new", "w") as f:
                 f.write("%s %s\n" % (said, answer))
             os.rename(at + ".new", at + ".said")

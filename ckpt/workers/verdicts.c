@@ -33,10 +33,11 @@ const char *worker_obstacle_text(enum worker_obstacle obstacle)
 		[WORKER_PROGRAM] =
 			"has called exec, which needs a privileged parent and the same kernel on both nodes",
 		[WORKER_MAPPING] = "has a special mapping, or shared memory that its parent lacks",
-		[WORKER_LARGE] = "has so much memory that the memory tracker follows it",
+		[WORKER_LARGE] = "has more than 32 MB of memory of its own",
 		[WORKER_FILE] = "uses a deleted, temporary or special file",
 		[WORKER_LOCK] = "holds a file lock or a SEM_UNDO adjustment",
-		[WORKER_SOCKET] = "has a socket that the fast path does not migrate",
+		[WORKER_SOCKET] =
+			"has its own socket that is not an established TCP connection with another host",
 		[WORKER_SHARED_FILE] = "shares an open file with another process than its parent",
 		[WORKER_DESCRIPTOR] = "has an unusual descriptor, or a pipe that is in use",
 		[WORKER_EPOLL] = "has an epoll entry whose state cannot be reproduced",

@@ -40,8 +40,10 @@ void move_workers_choose(struct move_source *s, json_t *answer)
 	if (field_int(here, "format") != field_int(there, "format"))
 		s->workers.why =
 			"the target node has another release, or is not amd64 with Linux 6.12 or later";
-	else if (!s->memory_stream || !field_true(s->checked, "workers_pay"))
-		s->workers.why = "too few processes qualify, or CRIU must pre-copy the memory";
+	else if (!field_true(s->checked, "workers_pay"))
+		s->workers.why = "fewer than four children of one parent qualify";
+	else if (!s->memory_stream)
+		s->workers.why = "netssi cannot pre-copy the memory of this application";
 	s->workers.used = !s->workers.why;
 	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
 }

@@ -251,8 +251,8 @@ static void print_workers(json_t *result)
 	json_array_foreach(json_object_get(workers, "reasons"), i, r)
 	{
 		printf("  pid %lld %s", (long long)field_int(r, "pid"), field_text(r, "reason"));
-		printf(field_int(r, "processes") > 1 ? " (%lld processes)\n" : "\n",
-		       (long long)field_int(r, "processes"));
+		printf(field_int(r, "processes") > 1 ? ", like %lld more\n" : "\n",
+		       (long long)field_int(r, "processes") - 1);
 	}
 }
 

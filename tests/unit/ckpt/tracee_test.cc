@@ -43,6 +43,13 @@ void timer_signals_dumped(pid_t, const siginfo_t *, long)
 void timer_signals_note(pid_t)
 {
 }
+bool workers_have_requested(enum __ptrace_request, pid_t)
+{
+	return false;
+}
+void workers_release(pid_t)
+{
+}
 }
 
 class Tracee : public ::testing::Test {

@@ -24,6 +24,7 @@ extern "C" {
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/sockets/windows.h"
+#include "ckpt/workers/workers.h"
 #include "userland/lib/loaders/lo_block.h"
 }
 
@@ -245,6 +246,10 @@ int ckpt_data_sync(char *const *)
 int ckpt_names_check(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
 {
 	return step("names");
+}
+int workers_resolve_paths(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
+{
+	return 0;
 }
 int ckpt_socket_paths_reserve(const char *, char[CKPT_ERROR_MAX])
 {

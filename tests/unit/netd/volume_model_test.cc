@@ -96,7 +96,7 @@ volume_facts facts_of(const World &w, int i)
 	volume_facts f = {.self = i + 1u,
 			  .user = w.user,
 			  .health = n.damaged ? HEALTH_DAMAGED : HEALTH_SOUND,
-			  .offer = n.offer == RECORDED ? SESSION : n.offer,
+			  .offer = n.offer == RECORDED ? SESSION : uint64_t{n.offer},
 			  .isolated = n.isolated,
 			  .mounted = n.app != ABSENT,
 			  .tried = n.primary && (n.tried || n.app != ABSENT),

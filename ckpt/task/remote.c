@@ -69,17 +69,21 @@ static unsigned long find_instruction(pid_t tid)
 }
 
 /*
- * Reading the maps for each of a process's threads would take quadratic time, so the last address is tried
- * first.
+ * Reading the maps is slow, and threads and forked processes have their vDSO at the same address. The last address
+ * is therefore used again if the same code follows it.
  */
 static unsigned long instruction_in(pid_t tid)
 {
 	static unsigned long address;
-	static pid_t found_in;
+	static char last_code[64];
+	char code[sizeof(last_code)];
 
-	if (!address || !(found_in == tid || tgkill(found_in, tid, 0) == 0)) {
-		found_in = (pid_t)procfs_status(tid, "Tgid", 0, 0);
-		address = find_instruction(tid);
+	if (!address || !copy(tid, false, address, code, sizeof(code)) ||
+	    memcmp(code, last_code, sizeof(code)) != 0) {
+		const unsigned long found = find_instruction(tid);
+
+		address = copy(tid, false, found, last_code, sizeof(last_code)) ? found : 0;
+		return found;
 	}
 	return address;
 }

@@ -12,7 +12,7 @@ ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked_calls_find events/tracee events/vectors \
 	datadir/preallocated images/compress memory/layout memory/mm_image memory/plan memory/received_segment memory/receiver)
-ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,compare fork image opening script state thread))
+ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,compare filling fork image opening script state thread))
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)

@@ -14,21 +14,20 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/task/registers.h"
 #include "ckpt/task/remote.h"
+#include "ckpt/workers/filling.h"
 #include "ckpt/workers/script.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
-#define LAST_PID       "/proc/sys/kernel/ns_last_pid"
-#define RANGES_AT_ONCE 1024
+#define LAST_PID "/proc/sys/kernel/ns_last_pid"
 
 static struct workers_image image;
 static VECTOR(pid_t) sorted_pids;
 
 struct forking {
-	char *store;
-	size_t store_pages;
 	void (*forked)(pid_t parent, pid_t pid);
 	char *error;
+	struct filling filling;
 	/* The rest belongs to the present parent. */
 	struct remote parent;
 	struct script_channel channel;
@@ -249,84 +248,6 @@ static int await_script(struct forking *f, const struct worker_description *w)
 	return -EIO;
 }
 
-/* ---- pages ---- */
-
-struct copy_batch {
-	struct iovec from[RANGES_AT_ONCE], to[RANGES_AT_ONCE];
-	size_t n, bytes;
-};
-
-/* The slots are freed at once, so the node never has many pages twice. */
-static int flush_copies(pid_t pid, struct copy_batch *b)
-{
-	const ssize_t copied = b->n ? process_vm_writev(pid, b->from, b->n, b->to, b->n, 0) : 0;
-	const int err = copied < 0 ? -errno : (size_t)copied < b->bytes ? -EFAULT : 0;
-
-	for (size_t i = 0; i < b->n;) {
-		char *start = b->from[i].iov_base, *end = start;
-
-		for (; i < b->n && b->from[i].iov_base == end; i++)
-			end += b->from[i].iov_len;
-		madvise(start, (size_t)(end - start), MADV_DONTNEED);
-	}
-	b->n = b->bytes = 0;
-	return err;
-}
-
-static int copy_pages(const struct forking *f, const struct worker_description *w, int memory)
-{
-	static struct copy_batch b;
-	int err = 0;
-
-	for (const struct worker_run *r = w->runs.at; !err && r < vector_end(w->runs); r++) {
-		const size_t size = r->pages * WORKER_PAGE;
-
-		if (r->kind > RUN_PROTECTED)
-			continue;
-		if ((uint64_t)r->slot + r->pages > f->store_pages)
-			return -EPROTO;
-		b.from[b.n] = (struct iovec){f->store + r->slot * WORKER_PAGE, size};
-		if (r->kind == RUN_PROTECTED) {
-			err = pwrite(memory, b.from[b.n].iov_base, size, (off_t)r->address) == (ssize_t)size
-				      ? 0
-				      : -EFAULT;
-			continue;
-		}
-		b.to[b.n++] = (struct iovec){(void *)r->address, size};
-		b.bytes += size;
-		if (b.n == RANGES_AT_ONCE || b.bytes >= RANGES_AT_ONCE * WORKER_PAGE)
-			err = flush_copies(pid_of(w), &b);
-	}
-	return err ?: flush_copies(pid_of(w), &b);
-}
-
-static int verify_pages(const struct forking *f, const struct worker_description *w, int memory)
-{
-	uint32_t checksum;
-
-	vector_each(r, w->runs) {
-		if (worker_run_checksum(memory, r, &checksum) && checksum == r->checksum)
-			continue;
-		snprintf(f->error, CKPT_ERROR_MAX,
-			 "the memory of process %d at %#llx differs from the source", pid_of(w),
-			 (unsigned long long)r->address);
-		return -EBADMSG;
-	}
-	return 0;
-}
-
-static int fill_memory(const struct forking *f, const struct worker_description *w)
-{
-	_close_ int memory = -1;
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/%d/mem", pid_of(w));
-	memory = open(path, O_RDWR | O_CLOEXEC);
-	return copy_pages(f, w, memory)
-		       ?: w->record->flags & WORKER_VERIFIES ? verify_pages(f, w, memory)
-							     : 0;
-}
-
 /* ---- the last calls ---- */
 
 static long queue_signal(struct remote *r, const struct worker_signal *pending)
@@ -361,45 +282,68 @@ static long finish_thread(const struct forking *f, const struct worker_record *w
 
 static int finish_worker(struct forking *f, const struct worker_description *w)
 {
-	return report(f, fill_memory(f, w), "copy the memory of", pid_of(w))
+	const int err = filling_await(&f->filling);
+
+	if (err)
+		snprintf(f->error, CKPT_ERROR_MAX, "%s", f->filling.error);
+	return report(f, err, "copy the memory of", pid_of(w))
 		       ?: report(f, finish_thread(f, w->record), "set the registers and signals of", pid_of(w))
 		       ?: worker_compare(w, &f->channel.parent, f->error);
 }
 
 /* ---- all workers ---- */
 
-/* Each worker is finished while the next one runs its script. */
+/* Each worker gets its pages while the next one is forked, and is finished while the next one runs its script. */
 static int fork_family(struct forking *f, const struct worker_description *first,
 		       const struct worker_description *end)
 {
 	int err = prepare_parent(f, first, end);
 
-	for (const struct worker_description *w = first; !err && w < end; w++)
+	for (const struct worker_description *w = first; !err && w < end; w++) {
 		err = start_worker(f, w) ?: (w > first ? finish_worker(f, w - 1) : 0) ?: await_script(f, w);
+		if (!err)
+			filling_request(&f->filling, w);
+	}
 	return err ?: finish_worker(f, end - 1) ?: release_parent(f);
 }
 
-int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, pid_t pid),
-		 char error[CKPT_ERROR_MAX])
+static int fork_families(struct forking *f)
 {
-	struct forking f = {store, store_pages, forked, error};
-	const long long last_pid = value_read("", 0, LAST_PID);
 	int err = 0;
 
-	*error = '\0';
 	for (const struct worker_description *first = image.workers.at, *end;
 	     !err && first < vector_end(image.workers); first = end) {
 		for (end = first; end < vector_end(image.workers) &&
 				  end->record->task.is.parent == first->record->task.is.parent;)
 			end++;
-		err = fork_family(&f, first, end);
+		err = fork_family(f, first, end);
 	}
 	for (const struct worker_description *w = image.workers.at; !err && w < vector_end(image.workers);
 	     w++)
-		err = report(&f,
+		err = report(f,
 			     set_tracer_options(pid_of(w), 0)
 				     ?: set_tracer_options(w->record->task.is.parent, 0),
 			     "trace", pid_of(w));
+	return err;
+}
+
+int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, pid_t pid),
+		 char error[CKPT_ERROR_MAX])
+{
+	const long long last_pid = value_read("", 0, LAST_PID);
+	struct forking f = {forked, error};
+	int err;
+
+	*error = '\0';
+	if (!sorted_pids.n)
+		return 0;
+	/* The thread must not take the PID of a worker. */
+	err = value_write(sorted_pids.at[sorted_pids.n - 1], LAST_PID)
+		      ?: filling_begin(&f.filling, store, store_pages);
+	if (!report(&f, err, "start the thread that copies the memory of", sorted_pids.at[0])) {
+		err = fork_families(&f);
+		filling_end(&f.filling);
+	}
 	value_write(last_pid, LAST_PID);
 	opening_end();
 	worker_state_free(&f.channel.parent);

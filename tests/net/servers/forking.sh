@@ -20,6 +20,10 @@ www=www-data database=postgres unprivileged=()
 if [ -z "${OWN_USERS-}" ]; then
 	www=root database=root unprivileged=(env LD_PRELOAD=/share/user.so) # PostgreSQL and Apache refuse to run as root
 	cc -shared -fPIC -nostdlib -o "$share/user.so" -xc - <<<'int getuid(void) { return 65534; } int geteuid(void) { return 65534; }'
+else
+	for node in n1 n2; do
+		on $node systemctl stop postgresql@17-main php8.4-fpm # the packages start their own servers
+	done
 fi
 
 # migrate_often APP WORKERS PROGRESS: a busy child can hold a lock or a closing connection, so most are enough.
@@ -126,7 +130,7 @@ server_gunicorn()
 {
 	printf '%s\n' 'import itertools, os' 'counts = itertools.count()' 'def app(environment, respond):' '    respond("200 OK", [])' \
 		'    return [b"%d %d" % (os.getpid(), next(counts))]' >"$share/counting.py"
-	on n1 ssi-run --detach --name gunicorn --user $www gunicorn --chdir /share -w 6 -t 300 -b :8000 counting:app
+	on n1 env -C / ssi-run --detach --name gunicorn --user $www gunicorn --chdir /share -w 6 -t 300 -b :8000 counting:app
 	web gunicorn counting 8000 6
 }
 

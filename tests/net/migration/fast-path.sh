@@ -86,7 +86,9 @@ unchanged
 
 step "hooks that stop working on the target abort the migration, and the next one succeeds"
 on n2 touch /run/no-hooks
+on n1 netctl set memory criu # a pre-copy would need the hooks before the connections do
 assert_fails 1 on n1 netctl migrate crowd n2 2>"$TMP/err"
+on n1 netctl set memory auto
 assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections'
 on n2 rm /run/no-hooks
 wait_get n1 moves length 0 30

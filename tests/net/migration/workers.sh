@@ -6,7 +6,7 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/workers.sh"
-parts states $(by_size "" "sharing churn restless" "sharing churn restless")
+if full; then parts states sharing churn restless; else parts states; fi
 cluster_up 2
 cluster_vip 2
 long_lease

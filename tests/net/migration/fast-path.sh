@@ -88,7 +88,6 @@ step "hooks that stop working on the target abort the migration, and the next on
 on n2 touch /run/no-hooks
 on n1 netctl set memory criu # a pre-copy would need the hooks before the connections do
 assert_fails 1 on n1 netctl migrate crowd n2 2>"$TMP/err"
-on n1 netctl set memory auto
 assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections'
 on n2 rm /run/no-hooks
 wait_get n1 moves length 0 30
@@ -99,6 +98,7 @@ on n2 touch /run/no-hooks /etc/netssi/criu
 migrate 0
 assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
 on n2 rm /run/no-hooks
+on n1 netctl set memory auto
 
 step "unread and unacknowledged data"
 # queued COLUMN: succeed if all connections have data in their receive (1) or send (2) queue.

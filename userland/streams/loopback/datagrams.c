@@ -20,6 +20,7 @@
 #define SHORT_MS  2000	 /* shorter timeout while the table is filling up */
 #define LATE_MS	  3000	 /* how long datagrams may still arrive that a socket sent before it migrated here */
 #define HOPS_MAX  8	 /* limits forwarding between nodes with stale locations */
+#define FRESH_MS  100	 /* a location of this age is used even without a stream to its node */
 #define NOBODY_MS 200	 /* how long the answer "no listener" is cached */
 
 static int64_t arrivals_end_ms; /* when the last entry with END_HERE expires, or 0 */
@@ -113,11 +114,15 @@ static struct place *query_location(const char *home, const struct loopback_end 
 /*
  * A server may have been replaced by one on another node. A node that only forwards would never notice, because it
  * sees neither replies nor refusals. A local sender would notice, but only by a refusal of its first datagram.
+ * A node whose stream has ended may have left and joined again, and then no longer knows where its servers went.
  */
 static bool needs_confirmation(const struct place *p, bool by_lo)
 {
-	return p->is.place == END_ELSEWHERE && !reserve_is_ephemeral(ntohs(p->at.port)) &&
-	       p->settled_ms + LATE_MS <= loop_now() && (!by_lo || p->used_ms + LATE_MS <= loop_now());
+	if (p->is.place != END_ELSEWHERE || reserve_is_ephemeral(ntohs(p->at.port)))
+		return false;
+	if (p->settled_ms + FRESH_MS <= loop_now() && p->settled_ms < link_open_since_ms(p->is.node))
+		return true;
+	return p->settled_ms + LATE_MS <= loop_now() && (!by_lo || p->used_ms + LATE_MS <= loop_now());
 }
 
 /* Look up the receiver's location. A negative answer expires after NOBODY_MS. */

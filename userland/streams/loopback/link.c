@@ -31,10 +31,11 @@ struct stream {
 	LIST_ENTRY(stream) entry; /* in `retired` */
 	struct link *link;
 	struct wire wire;
-	bool ours;	  /* this node opened the stream */
-	bool heard;	  /* the peer has sent data */
-	bool joined;	  /* tunnel_begin() was called for this stream */
-	bool expired;	  /* the next turn retires the stream */
+	bool ours;    /* this node opened the stream */
+	bool heard;   /* the peer has sent data */
+	bool joined;  /* tunnel_begin() was called for this stream */
+	bool expired; /* the next turn retires the stream */
+	int64_t began_ms;
 	int64_t until_ms; /* when a retired stream is closed */
 	size_t in_len;
 	char in[IN_ROOM];
@@ -121,6 +122,13 @@ static void on_expired(void *of)
 	s->expired = true;
 }
 
+int64_t link_open_since_ms(const char *node)
+{
+	const struct link *l = link_to(node);
+
+	return l && l->stream ? l->stream->began_ms : INT64_MAX;
+}
+
 void link_renew(const char *node)
 {
 	const struct link *l = link_to(node);
@@ -151,6 +159,7 @@ static int adopt_stream(struct link *l, int fd, bool ours)
 	memset(s, 0, offsetof(struct stream, in));
 	s->link = l;
 	s->ours = ours;
+	s->began_ms = loop_now();
 	err = wire_begin(&s->wire, fd, ready, s);
 	if (err < 0) {
 		free(s);

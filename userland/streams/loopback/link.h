@@ -22,5 +22,7 @@ int64_t links_turn(int64_t now_ms);
  * -errno.
  */
 int link_take(const char *node, int fd);
+/* Return the time by loop_now() at which the present stream to the node was opened, or INT64_MAX if there is none. */
+int64_t link_open_since_ms(const char *node);
 
 #endif

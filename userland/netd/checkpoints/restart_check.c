@@ -14,6 +14,7 @@
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/check/move_locks.h"
@@ -194,8 +195,8 @@ static bool await_address(void *arg)
 
 	if (datapath_load_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
 		r->load_polls++;
-	return datapath_exposing(dp) && r->steps.tries < r->load_polls + ADDRESS_POLLS &&
-	       steps_later(&r->steps);
+	return (datapath_exposing(dp) || ephemeral_ports_pending(dp)) &&
+	       r->steps.tries < r->load_polls + ADDRESS_POLLS && steps_later(&r->steps);
 }
 
 const struct step restart_address = {

@@ -24,6 +24,11 @@ int ephemeral_ports_start(struct datapath *dp); /* initializes dp->ephemeral_por
 void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configuration in place */
 /* Updates the kernel configuration after the replicated tables, interfaces or routes have changed. */
 void ephemeral_ports_apply(struct datapath *dp);
+/*
+ * Returns true while a VIP is exposed but its first lease, and thus the source routes, are still to come. A new
+ * connection, or the reply of a UDP server with a wildcard address, would then have the node's own address.
+ */
+bool ephemeral_ports_pending(const struct datapath *dp);
 /* Removes the kernel configuration. Called when the node leaves the cluster. */
 void ephemeral_ports_withdraw(struct datapath *dp);
 

@@ -15,6 +15,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "ephemeral_ports.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/lib/util/cleanup.h"
@@ -192,6 +193,13 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 	json_decref(req);
 }
 
+static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
+{
+	if (v->exposed && ephemeral_ports_pending(dp))
+		return VIP_STARTING;
+	return v->state[0] ? v->state : NOT_YET;
+}
+
 static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = arg;
@@ -204,10 +212,10 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		if (!v->used)
 			continue;
 		mac_text(v->link.mac, mac);
-		json_array_append_new(
-			list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name, "datapath",
-					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
-					v->state[0] ? v->state : NOT_YET, "waits", vips_xdp_waits(dp, v)));
+		json_array_append_new(list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev",
+						      v->link.name, "datapath", vips_hooks_name(v->hooks),
+						      "mac", mac, "xdp", v->xdp, "state",
+						      vip_own_state(dp, v), "waits", vips_xdp_waits(dp, v)));
 	}
 	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_pending(dp)));
 }

@@ -88,6 +88,14 @@ void ephemeral_ports_withdraw(struct datapath *dp)
 		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
 }
 
+bool ephemeral_ports_pending(const struct datapath *dp)
+{
+	const struct ephemeral_ports *s = dp->ephemeral_ports;
+
+	return s && dp->lease_ns && vips_any_exposed(dp) && !s->routed && !s->trouble &&
+	       (!s->exhausted || ephemeral_owned(s));
+}
+
 void ephemeral_ports_apply(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;

@@ -20,6 +20,7 @@
 #include "move_target.h"
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -210,7 +211,8 @@ static bool must_wait(struct prepare_later *l)
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || (datapath_exposing(dp) && !datapath_is_ready(dp, app))))
+	if (app && (move_target_find(l->netd, app) || ephemeral_ports_pending(dp) ||
+		    (datapath_exposing(dp) && !datapath_is_ready(dp, app))))
 		return l->ready++ < READY_STEPS;
 	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;

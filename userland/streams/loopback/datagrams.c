@@ -114,15 +114,18 @@ static struct place *query_location(const char *home, const struct loopback_end 
 /*
  * A server may have been replaced by one on another node. A node that only forwards would never notice, because it
  * sees neither replies nor refusals. A local sender would notice, but only by a refusal of its first datagram.
- * A node whose stream has ended may have left and joined again, and then no longer knows where its servers went.
+ * A node whose stream has ended may have left and joined again, and then no longer knows where its sockets went.
  */
 static bool needs_confirmation(const struct place *p, bool by_lo)
 {
-	if (p->is.place != END_ELSEWHERE || reserve_is_ephemeral(ntohs(p->at.port)))
+	bool client = reserve_is_ephemeral(ntohs(p->at.port));
+
+	if (p->is.place != END_ELSEWHERE || (client && !*p->is.app)) /* netd may not know such a socket */
 		return false;
 	if (p->settled_ms + FRESH_MS <= loop_now() && p->settled_ms < link_open_since_ms(p->is.node))
 		return true;
-	return p->settled_ms + LATE_MS <= loop_now() && (!by_lo || p->used_ms + LATE_MS <= loop_now());
+	return !client && p->settled_ms + LATE_MS <= loop_now() &&
+	       (!by_lo || p->used_ms + LATE_MS <= loop_now());
 }
 
 /* Look up the receiver's location. A negative answer expires after NOBODY_MS. */

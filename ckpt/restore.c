@@ -20,6 +20,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
+#include "ckpt/memory/receiver.h"
 #include "ckpt/external/listeners.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
@@ -32,6 +33,7 @@
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
@@ -117,6 +119,16 @@ static int fix_names(struct ckpt_job *j)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
 			 strerror(-err));
 	return err;
+}
+
+/* Without the library, nothing reads the memory stream, and the source would wait for its timeout. */
+static int check_stream_reader(struct ckpt_job *j, pid_t criu)
+{
+	if (j->memory < 0 || !criu_lacks_library(criu))
+		return 0;
+	snprintf(j->error, sizeof(j->error), PRELOAD_FAILURE "; see `netctl check`");
+	memory_refuse(j->memory, j->error);
+	return -ENOTSUP;
 }
 
 /* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */
@@ -236,7 +248,7 @@ int ckpt_restore(struct ckpt_job *j)
 	ckpt_events_before_restore(j);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
-	err = criu_start(&criu, j, CRIU_RESTORE);
+	err = criu_start(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault();
 	err = err ?: j->reached(j, CKPT_READY);

@@ -32,6 +32,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
@@ -371,6 +372,16 @@ static int open_images(const char *dir, bool restore)
 		return fd;
 	unlinkat(fd, CRIU_FAILURE_LINK, 0);
 	return fd;
+}
+
+bool criu_lacks_library(pid_t criu)
+{
+	_procfs_ struct procfs maps = procfs_open(criu, "maps");
+
+	while (procfs_next_line(&maps))
+		if (strstr(maps.line, "/ssi-adopt.so"))
+			return false;
+	return true;
 }
 
 /* ---- stepping through the points ---- */

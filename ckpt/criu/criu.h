@@ -78,4 +78,7 @@ static inline int64_t criu_parasite_kib(int64_t threads)
 	return 256 + 32 * threads;
 }
 
+/* Returns true if netssi's library is not preloaded into a CRIU that has opened its first image. */
+bool criu_lacks_library(pid_t criu);
+
 #endif

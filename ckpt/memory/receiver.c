@@ -352,6 +352,15 @@ static void report_error(struct receiver *r)
 		;
 }
 
+void memory_refuse(int stream, const char *reason)
+{
+	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
+
+	r->stream = stream;
+	snprintf(r->reply.error, sizeof(r->reply.error), "%s", reason);
+	report_error(r);
+}
+
 int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS])
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));

@@ -24,6 +24,8 @@ struct received_area {
  * caller's IPC namespace.
  */
 int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS]);
+/* Sends the reason to the source instead. */
+void memory_refuse(int stream, const char *reason);
 void received_area_free(struct received_area *area);
 
 /* received_segment.c. The first two return 0 or -errno, which is -EPROTO for an invalid request. */

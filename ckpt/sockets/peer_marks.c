@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include "ckpt/criu/criu.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/sockets/peer_plan.h"
@@ -297,17 +298,6 @@ static int act_for_absent(const struct peer_plan *plan, int actor)
 
 /* ---- all steps ---- */
 
-/* CRIU has opened its first image by now, so its libraries are loaded. */
-static bool lacks_hooks(pid_t criu)
-{
-	_procfs_ struct procfs maps = procfs_open(criu, "maps");
-
-	while (procfs_next_line(&maps))
-		if (strstr(maps.line, "/ssi-adopt.so"))
-			return false;
-	return true;
-}
-
 static bool all_are_root(const struct planning *p)
 {
 	const struct peer_plan plan = plan_of(p);
@@ -333,7 +323,7 @@ static int prepare(struct planning *p, const char *images, pid_t criu)
 		return 0;
 	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
 	/* Without the hooks, CRIU rejects the marks. Its own sockets would show every peer as root. */
-	if (err || !p->jobs || (all_are_root(p) && lacks_hooks(criu)))
+	if (err || !p->jobs || (all_are_root(p) && criu_lacks_library(criu)))
 		return err;
 	plan = plan_of(p);
 	err = act_for_absent(&plan, 0) ?: act_for_absent(&plan, 1);

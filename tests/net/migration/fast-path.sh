@@ -84,21 +84,29 @@ step "idle connections keep their fds, options and epoll entries"
 migrate $FAST
 unchanged
 
-step "hooks that stop working on the target abort the migration, and the next one succeeds"
+step "hooks that stop working on the target abort a migration without pre-copy, and the next one succeeds"
 on n2 touch /run/no-hooks
-on n1 netctl set memory criu # a pre-copy would need the hooks before the connections do
+on n1 netctl set memory criu
 assert_fails 1 on n1 netctl migrate crowd n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections'
 on n2 rm /run/no-hooks
 wait_get n1 moves length 0 30
 unchanged
 
+step "a migration with a memory stream notices that before the freeze, and leaves the memory to CRIU"
+on n1 netctl set memory auto
+on n1 ssi-run --detach --name large python3 -c 'import os, time
+data = os.urandom(30 << 20); open("/run/filled", "w").close(); time.sleep(1000)'
+wait_for "the memory" 10 on n1 test -e /run/filled
+on n2 touch /run/no-hooks
+on n1 timeout 30 netctl migrate large n2
+on n2 netctl signal large KILL
+
 step "a changed CRIU executable is tested again"
 on n2 touch /run/no-hooks /etc/netssi/criu
 migrate 0
 assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
 on n2 rm /run/no-hooks
-on n1 netctl set memory auto
 
 step "unread and unacknowledged data"
 # queued COLUMN: succeed if all connections have data in their receive (1) or send (2) queue.

@@ -260,6 +260,15 @@ int ckpt_nofollow(bool on)
 	return step(on ? "no links" : "links again");
 }
 
+bool criu_lacks_library(pid_t)
+{
+	return false;
+}
+
+void memory_refuse(int, const char *)
+{
+}
+
 int fastpath_load(void)
 {
 	return 0;

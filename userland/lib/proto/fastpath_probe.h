@@ -8,4 +8,7 @@
 
 #define FASTPATH_PROBE_OPTION "--test-fast-path"
 
+/* This text begins the error of a restore that needs the memory stream or the fast path, and can have neither. */
+#define PRELOAD_FAILURE "CRIU has not loaded netssi's library"
+
 #endif

@@ -2,6 +2,9 @@
 /* The source's steps that set up the memory stream; see move_memory.h. move_rounds.c runs its rounds. */
 #include "move_memory.h"
 
+#include <string.h>
+
+#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -16,8 +19,16 @@ static json_t *offer_of(const struct move_source *s)
 
 void move_memory_choose(struct move_source *s, json_t *answer)
 {
-	s->memory_stream = offer_of(s) && field_true(answer, "memory_stream") &&
+	s->memory_stream = offer_of(s) && field_true(answer, "memory_stream") && !s->avoids_library &&
 			   member_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+}
+
+bool move_memory_give_up(struct move_source *s)
+{
+	if (s->avoids_library || !strstr(s->why, PRELOAD_FAILURE))
+		return false;
+	s->avoids_library = true;
+	return true;
 }
 
 /* The target's CRIU starts now, so whether ssi-init migrates cannot change any more. */

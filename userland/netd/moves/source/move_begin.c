@@ -604,6 +604,7 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 	s->bulk.pace = pace_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;
+	s->avoids_library = order->avoids_library;
 	s->conns.avoided = order->avoids_module;
 	s->call = call;
 	if (s->how != MOVE_DRY_RUN)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/moves/move_memory.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -246,8 +247,9 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
 	freeze_watch_until(s->pause, 0, "the supervisor resumes the application");
-	if (s->dumped && !s->cancel && s->again == AGAIN_NOT &&
-	    (move_program_ran(s->program, s->why) || move_workers_give_up(s)))
+	if (!s->cancel && s->again == AGAIN_NOT &&
+	    (move_memory_give_up(s) ||
+	     (s->dumped && (move_program_ran(s->program, s->why) || move_workers_give_up(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */

@@ -110,6 +110,7 @@ bool move_source_again(struct move_source *s)
 				   .bandwidth = s->bandwidth,
 				   .retries = s->retries,
 				   .until_ns = s->until_ns,
+				   .avoids_library = s->avoids_library,
 				   .avoids_module = s->conns.avoided};
 
 	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL) {

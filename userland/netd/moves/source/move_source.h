@@ -28,7 +28,7 @@ enum move_retry {
 	AGAIN_NOT,
 	AGAIN_OPENED,	 /* the application opened a port that was not on hold */
 	AGAIN_MOMENTARY, /* its state blocked the migration, perhaps only briefly */
-	AGAIN_RAN,	 /* it was executing an unlisted program, or the target did not reproduce a worker */
+	AGAIN_RAN,	 /* it was executing an unlisted program, or the target needs another method */
 };
 
 struct move_source {
@@ -60,6 +60,7 @@ struct move_source {
 	bool tracks;			       /* the kernel can track dirty pages */
 	struct move_workers workers;
 	bool memory_stream;    /* the large mappings have a stream of their own; see move_memory.h */
+	bool avoids_library;   /* the target's CRIU has run without the preloaded library */
 	bool verifies;	       /* the target compares streamed memory and data with the frozen source */
 	uint64_t memory;       /* the application's memory size in bytes */
 	struct move_sent sent; /* pre-copy statistics */

@@ -12,6 +12,8 @@ static bool agree_on_fastpath(void *arg)
 {
 	struct move_source *s = arg;
 
+	if (s->avoids_library)
+		json_object_del(s->checked, "fastpath");
 	return move_fastpath_agree(&s->steps, s->checked, s->dst);
 }
 

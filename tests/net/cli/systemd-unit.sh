@@ -62,7 +62,7 @@ grep -q '^ExecReload=.*/netctl signal lines USR2$' "$TMP/lines" || fail "$(cat "
 printed reloads
 assert_eq "$(grep ^ExecReload "$TMP/reloads")" "ExecReload="
 printed low
-grep -q '^# .*daemon.*below 1024' "$TMP/low" || fail "$(cat "$TMP/low")"
+grep -q '^ExecStart=.* --user daemon --capabilities CAP_NET_BIND_SERVICE -- ' "$TMP/low" || fail "$(cat "$TMP/low")"
 
 step "a service keeps its user and groups under ssi-run"
 # service NAME LINE...: create a service that sleeps, with the given extra lines in its unit file.
@@ -88,10 +88,11 @@ on n1 sh -c 'cd /etc/systemd/system; mkdir dynamic.service.d; printf "%s\n" "[Se
 printed dynamic
 grep -q '^ExecStart=!.*--user dynamic -- /bin/sleep' "$TMP/dynamic" || fail "$(cat "$TMP/dynamic")"
 grep -q '^# .*/var/lib/dynamic stays.* --data /var/lib/dynamic' "$TMP/dynamic" || fail "$(cat "$TMP/dynamic")"
-refuses group 'usermod' User=daemon Group=adm
-refuses groups 'usermod' User=daemon SupplementaryGroups=adm
-on n1 usermod -aG adm daemon
-printed groups
+service forks User=daemon Group=adm SupplementaryGroups=mail Type=forking PIDFile=/tmp/forks.pid ExecStart= \
+	'ExecStart=/sbin/start-stop-daemon -S -b -m -p /tmp/forks.pid -a /bin/sleep -- 1000'
+printed forks
+on n1 sh -c "$(sed -n 's/^ExecStart=!//p' "$TMP/forks" | sed 's/--name/--detach &/')"
+assert_eq "$(on n1 sh -c 'ps -o user=,group=,supgrp= -C sleep' | xargs)" "daemon adm adm,mail"
 service own User=daemon Group=daemon ExecStart= 'ExecStart=+:/bin/sleep $HOME'
 printed own
 grep -q '^ExecStart=!:.*--name own -- /bin/sleep' "$TMP/own" || fail "$(cat "$TMP/own")"

@@ -6,7 +6,6 @@
  */
 #include <fnmatch.h>
 #include <glob.h>
-#include <grp.h>
 #include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
@@ -18,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/packaged.h"
+#include "userland/lib/util/unit_file.h"
 #include "userland/tools/netctl.h"
 
 #define LINE_MAX_LEN 4096
@@ -32,8 +32,8 @@ struct unit {
 	bool dynamic_user;
 	bool reloads;
 	char reload[16]; /* reload signal; "" if the service reloads in another way */
-	bool low_ports;	 /* the unit grants CAP_NET_BIND_SERVICE */
-	char *resets;	 /* drop-in lines that reset restrictions */
+	char capabilities[1024], pid_file[256];
+	char *resets; /* drop-in lines that reset restrictions */
 };
 
 /* Settings that conflict with ssi-run, and the value that resets each. */
@@ -116,18 +116,23 @@ static void reload_signal(struct unit *u, const char *value)
 		*u->reload = '\0';
 }
 
-/* Each SupplementaryGroups= line adds to the list, and an empty one resets it. */
-static void add_groups(struct unit *u, const char *value)
+/* Each line adds its words to the list, which has commas between them. An empty line resets it. */
+static void add_to_list(char *list, size_t size, const char *value)
 {
-	size_t len = *value ? strlen(u->groups) : 0;
+	size_t len = *value ? strlen(list) : 0;
 
-	snprintf(u->groups + len, sizeof(u->groups) - len, "%s ", value);
+	list[len] = '\0';
+	for (size_t n; (n = strcspn(value += strspn(value, " \t"), " \t")); value += n, len = strlen(list))
+		snprintf(list + len, size - len, "%s%.*s", len ? "," : "", (int)n, value);
 }
 
-static void setting(struct unit *u, const char *key, const char *value)
+static void take_setting(void *unit, const char *section, const char *key, const char *value)
 {
 	size_t special = strspn(value, "-@:+!");
+	struct unit *u = unit;
 
+	if (strcmp(section, "Service") != 0)
+		return;
 	if (strcmp(key, "ExecStart") == 0) {
 		snprintf(u->special, sizeof(u->special), "%.*s", (int)special, value);
 		copy_value(u->exec, sizeof(u->exec), value + special);
@@ -139,7 +144,7 @@ static void setting(struct unit *u, const char *key, const char *value)
 	else if (strcmp(key, "Group") == 0)
 		copy_value(u->group, sizeof(u->group), value);
 	else if (strcmp(key, "SupplementaryGroups") == 0)
-		add_groups(u, value);
+		add_to_list(u->groups, sizeof(u->groups), value);
 	else if (strcmp(key, "DynamicUser") == 0)
 		u->dynamic_user = *value && (strchr("yYtT1", *value) || strcasecmp(value, "on") == 0);
 	else if (strcmp(key, "StateDirectory") == 0)
@@ -149,55 +154,21 @@ static void setting(struct unit *u, const char *key, const char *value)
 	else if (strcmp(key, "ExecReload") == 0)
 		reload_signal(u, value);
 	else if (strcmp(key, "AmbientCapabilities") == 0)
-		u->low_ports = strstr(value, "CAP_NET_BIND_SERVICE");
+		add_to_list(u->capabilities, sizeof(u->capabilities), value);
+	else if (strcmp(key, "PIDFile") == 0)
+		copy_value(u->pid_file, sizeof(u->pid_file), value);
 	for (size_t i = 0; i < N_COLUMNS(restrictions); i++)
 		if (strcmp(key, restrictions[i].key) == 0)
 			add_reset(u, key, restrictions[i].none);
 }
 
-/* Read a line together with its continuation lines. Text that exceeds the buffer is truncated. */
-static bool next_line(FILE *f, char *line, size_t size)
-{
-	size_t len = 0;
-
-	while (len < size - 1 && fgets(line + len, (int)(size - len), f)) {
-		len += strcspn(line + len, "\n");
-		line[len] = '\0';
-		if (!len || line[len - 1] != '\\')
-			return true;
-		line[len - 1] = ' ';
-	}
-	return len;
-}
-
-/* Strip leading and trailing blanks in place. */
-static char *trim_blanks(char *text)
-{
-	size_t len;
-
-	text += strspn(text, " \t");
-	for (len = strlen(text); len && strchr(" \t", text[len - 1]);)
-		text[--len] = '\0';
-	return text;
-}
-
 static bool read_unit(struct unit *u, const char *path)
 {
-	_fclose_ FILE *f = fopen(path, "re");
-	char line[LINE_MAX_LEN], *key, *value;
-	bool service = false;
+	_fclose_ FILE *file = fopen(path, "re");
 
-	while (f && next_line(f, line, sizeof(line))) {
-		key = trim_blanks(line);
-		if (*key == '[')
-			service = strcmp(key, "[Service]") == 0;
-		value = strchr(key, '=');
-		if (!service || !value || *key == '#' || *key == ';')
-			continue;
-		*value++ = '\0';
-		setting(u, trim_blanks(key), trim_blanks(value));
-	}
-	return f != NULL;
+	if (file)
+		unit_file_read(file, take_setting, u);
+	return file != NULL;
 }
 
 static const char *const unit_dirs[] = {"/etc/systemd/system", "/run/systemd/system",
@@ -320,6 +291,24 @@ static void reset_state_directory(struct unit *u, bool standby)
 	*u->state = '\0';
 }
 
+static void print_process_options(FILE *out, const struct unit *u)
+{
+	if (*u->user || *u->group)
+		fprintf(out, " --user %s%s%s", *u->user ? u->user : "root",
+			*u->group && strcmp(u->group, u->user) ? ":" : "",
+			strcmp(u->group, u->user) ? u->group : "");
+	if (*u->groups)
+		fprintf(out, " --groups %s", u->groups);
+	if (*u->user && *u->capabilities && !strchr(u->capabilities, '~'))
+		fprintf(out, " --capabilities %s", u->capabilities);
+	if (strcmp(u->type, "forking") != 0)
+		return;
+	fprintf(out, " --type forking");
+	if (*u->pid_file)
+		fprintf(out, " --pid-file \"%s%s\"",
+			*u->pid_file == '/' || *u->pid_file == '%' ? "" : "/run/", u->pid_file);
+}
+
 static void print_exec(FILE *out, const struct unit *u, bool standby)
 {
 	char self[PATH_MAX] = "", data[PATH_MAX], app[80];
@@ -336,9 +325,9 @@ static void print_exec(FILE *out, const struct unit *u, bool standby)
 	 * The "!" prefix runs ssi-run as root, while the unit's directories and other commands keep the
 	 * unit's user.
 	 */
-	fprintf(out, "ExecStart=\nExecStart=!%s%s/ssi-run --name %s%s%s%s",
-		strchr(u->special, ':') ? ":" : "", bin, app, standby ? " --standby" : "",
-		*u->user ? " --user " : "", u->user);
+	fprintf(out, "ExecStart=\nExecStart=!%s%s/ssi-run --name %s%s", strchr(u->special, ':') ? ":" : "",
+		bin, app, standby ? " --standby" : "");
+	print_process_options(out, u);
 	if (data_dir(u, standby, data, sizeof(data)))
 		fprintf(out, strchr(data, ' ') ? " --data \"%s\"" : " --data %s", data);
 	fprintf(out, " -- %s%s\n", u->exec, empty ?: "");
@@ -367,9 +356,6 @@ static char *drop_in(const struct unit *u, bool standby)
 	/* The file name must sort last, or the ExecStart= of another drop-in would take precedence. */
 	fprintf(out, "# netctl unit %s%s >/etc/systemd/system/%s.service.d/zz-netssi.conf\n", u->name,
 		standby ? " --standby" : "", u->name);
-	if (u->low_ports && *u->user)
-		fprintf(out, "# Under ssi-run, user %s cannot bind ports below 1024. Use a higher port.\n",
-			u->user);
 	if (*u->state && !standby)
 		fprintf(out,
 			"# The directory /var/lib/%s stays on this node. To migrate it, add --data "
@@ -383,7 +369,8 @@ static char *drop_in(const struct unit *u, bool standby)
 	fprintf(out, "[Unit]\nWants=netd.service\nAfter=netd.service\nBefore=netssi-drain.service\n"
 		     "StartLimitIntervalSec=0\n\n[Service]\n");
 	/* A standby may wait indefinitely for its turn, so Type=notify would make its start time out. */
-	fprintf(out, "Type=%s\n", strcmp(u->type, "notify") == 0 && !standby ? "notify" : "exec");
+	fprintf(out, "Type=%s\n",
+		fnmatch("@(notify*|forking)", u->type, FNM_EXTMATCH) == 0 && !standby ? "notify" : "exec");
 	fprintf(out, "NotifyAccess=main\nRestart=%s\nRestartSec=1\nRestartSteps=5\nRestartMaxDelaySec=60\n",
 		standby ? "always" : "on-failure");
 	print_exec(out, u, standby);
@@ -421,32 +408,6 @@ static bool is_node_service(const struct unit *u)
 	return strcmp(u->type, "dbus") == 0;
 }
 
-/*
- * Return true if the unit's groups match those of its user. ssi-run gives a program only the user's primary
- * and supplementary groups.
- */
-static bool has_groups(struct unit *u)
-{
-	const struct passwd *pw = getpwnam(*u->user ? u->user : "root");
-	const struct group *g = *u->group ? getgrnam(u->group) : NULL;
-	gid_t list[256];
-	int n = N_COLUMNS(list), i;
-	char *name, *rest = u->groups;
-
-	if (*u->group && (!pw || !g || g->gr_gid != pw->pw_gid))
-		return false;
-	if (*u->groups && (!pw || getgrouplist(pw->pw_name, pw->pw_gid, list, &n) < 0))
-		return false;
-	while ((name = strsep(&rest, " "))) {
-		g = *name ? getgrnam(name) : NULL;
-		for (i = 0; g && i < n && list[i] != g->gr_gid;)
-			i++;
-		if (*name && (!g || i == n))
-			return false;
-	}
-	return true;
-}
-
 /* Returns 0 if a drop-in can be generated. Otherwise prints the reason and returns an exit status. */
 static int check(struct netctl *c, struct unit *u, bool standby)
 {
@@ -458,21 +419,15 @@ static int check(struct netctl *c, struct unit *u, bool standby)
 	if (has_socket(u))
 		return refuse(c, "the service uses socket activation",
 			      "disable its .socket unit if the service can open its own sockets");
-	if (strcmp(u->type, "forking") == 0 || strcmp(u->type, "oneshot") == 0 || !*u->exec)
-		return refuse(
-			c, "the service does not run in the foreground",
-			"add a drop-in whose ExecStart= stays in the foreground; for PostgreSQL, name an "
-			"instance such as postgresql@17-main");
+	if (strcmp(u->type, "oneshot") == 0 || !*u->exec)
+		return refuse(c, "the unit does not keep a program running",
+			      "name the unit that does, such as postgresql@17-main");
 	if (strchr(u->special, '@'))
 		return refuse(c, "the service overrides argv[0] with ExecStart=@",
 			      "add a drop-in with an ExecStart= that has no @ prefix");
 	if (u->dynamic_user && (!*u->user || !getpwnam(u->user)))
 		return refuse(c, "the service uses a dynamic user, which exists only on this node",
 			      "create a user on all nodes, and add a drop-in with User= and DynamicUser=no");
-	if (!has_groups(u))
-		return refuse(
-			c, "Group= or SupplementaryGroups= does not match the groups of the service's user",
-			"run `usermod -g GROUP -aG GROUP,... USER` on all nodes");
 	if (standby && data_dir(u, true, data, sizeof(data)))
 		return refuse(
 			c, "a standby would start from its own node's copy of the database directory",

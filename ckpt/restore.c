@@ -26,6 +26,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
+#include "ckpt/root/sandbox_mounts.h"
 #include "ckpt/sockets/peer_plan.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/windows.h"
@@ -260,7 +261,7 @@ int ckpt_restore(struct ckpt_job *j)
 		err = ckpt_shm_unpack(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_names_place(j);
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error);
+	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error) ?: sandbox_bind_mounts(j->error);
 	err = err ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
 	err = err ?: peer_plan_prepare(j->dir, criu.pid, j->error);
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp, j->error);
@@ -284,7 +285,7 @@ int ckpt_restore(struct ckpt_job *j)
 	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
 	if (!err)
 		ckpt_nofollow(false);
-	err = err ?: j->reached(j, CKPT_COULD_RUN);
+	err = err ?: sandbox_seal_mounts(j->error) ?: j->reached(j, CKPT_COULD_RUN);
 	if (!err && j->tcp == CKPT_TCP_IMAGES)
 		windows_announce(j->dir);
 	if (!err)

@@ -100,8 +100,9 @@ need()
 # layer also has the dependencies that it shares with an earlier one.
 layer()
 {
-	local package dir=$TEST_O/layer/$* log=$TEST_O/log/layer.log lock
-	export LAYER=${dir// /+}
+	local package name=$* log=$TEST_O/log/layer.log lock
+	[ ${#name} -le 64 ] || name=$1-$(cksum <<<"$name" | cut -d' ' -f1) # a mount option has at most 255 bytes
+	export LAYER=$TEST_O/layer/${name// /+}
 	[ ! "$LAYER" -nt /.netssi-tree ] || return 0
 	# Another test may be installing packages, possibly the same ones.
 	mkdir -p "$TEST_O/layer"

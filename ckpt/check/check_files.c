@@ -14,6 +14,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/proc/files.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "ckpt/root/watches.h"
@@ -146,7 +147,7 @@ void check_mounts(struct check *c, pid_t pid, char *const *data)
 
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
 		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path) &&
-		    !is_data_dir(data, mount.path))
+		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
 			check_refuse(c, pid, -1, mount.path,
 				     "a file system mounted inside a data directory would not be migrated",
 				     "unmount it, or pass each of the neighbouring directories to --data "

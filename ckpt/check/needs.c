@@ -32,6 +32,7 @@
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/fd_path.h"
@@ -323,7 +324,8 @@ static void add_socket(struct files *fs, const struct ckpt_fd *f)
 		check_add_groups(fs->list, fd);
 	if (fd < 0 || getsockname(fd, (struct sockaddr *)&un, &len) < 0 || un.sun_family != AF_UNIX)
 		return;
-	if (*un.sun_path && !image_root.file) /* the paths in an image's root are private */
+	if (*un.sun_path && !image_root.file &&
+	    !sandbox_is_private(un.sun_path)) /* the paths in an image's root are private */
 		add_unix(fs, f, fd, &un);
 	else if (!*un.sun_path && fs->addresses)
 		add_abstract(fs, fd);

@@ -33,6 +33,7 @@
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
@@ -227,6 +228,13 @@ static void reset_oom_score(void)
 	value_write(0, "/proc/self/oom_score_adj");
 }
 
+/* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/sandbox.c. */
+static void leave_sandbox(const struct ckpt_job *j)
+{
+	if (j->preload && sandbox_has_attribute(MOUNT_ATTR_NOEXEC) && sandbox_lift(app_sandbox.text) == 0)
+		setenv(CRIU_RETURNS_ENV, "1", 1);
+}
+
 static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
 {
 	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
@@ -245,6 +253,8 @@ static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int soc
 	signal(SIGPIPE, SIG_DFL);
 	if (restore)
 		reset_oom_score();
+	else
+		leave_sandbox(j);
 	set_environment(j, restore);
 	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", NULL);
 	*exec_failed = 1;

@@ -16,7 +16,9 @@
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/datadir/preallocated.h"
 #include "ckpt/images/images.h"
+#include "ckpt/root/volume.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/fd_path.h"
@@ -187,12 +189,19 @@ int ckpt_data_sync(char *const *dirs)
 
 /* ---- POSIX shared memory ---------------------------------------------------------------------- */
 
+/* An archive of nothing but the empty /tmp of a sandbox would lengthen the freeze. */
+static bool is_empty_private_directory(int shm, const char *name)
+{
+	return app_sandbox.n && !strncmp(name, SANDBOX_PRIVATE_PREFIX, strlen(SANDBOX_PRIVATE_PREFIX)) &&
+	       root_is_empty(shm, name);
+}
+
 static size_t count_shm_entries(void)
 {
 	size_t n = 0;
 
 	dir_each(e, opendir(CKPT_SHM))
-		n++;
+		n += !is_empty_private_directory(e.dir, e.name);
 	return n;
 }
 

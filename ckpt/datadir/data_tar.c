@@ -58,7 +58,7 @@ static int attach_mount(int tree, const char *at)
 /* Called in the child. Enters the sandbox, with `dir` as the working directory. Returns 0 or -errno. */
 static int enter_sandbox(int dir)
 {
-	struct mount_attr fixed = {.attr_set = MOUNT_ATTR_RDONLY},
+	struct mount_attr fixed = {.attr_set = MOUNT_ATTR_RDONLY, .attr_clr = MOUNT_ATTR_NOEXEC},
 			  no_devices = {.attr_set = MOUNT_ATTR_NODEV};
 	int own, usr, err;
 

@@ -19,6 +19,7 @@
 #include "ckpt/job.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/json_fields.h"
@@ -85,7 +86,7 @@ static void compare_mounts(struct check *c, pid_t pid)
 	{
 		const char *path = json_string_value(at);
 
-		if (json_object_get(node, key) || is_ours(path, key, names))
+		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path))
 			continue;
 		if (!check_in_data_dirs(c->data, path)) /* check_mounts() reports those */
 			check_refuse(c, pid, -1, path, OWN_MOUNT, REMEDY);
@@ -129,7 +130,8 @@ static void check_needed_mounts(struct check *c)
 	if (!has_own_proc(init))
 		refuse_unmounted(c, "/proc");
 	for (size_t i = 0; i < sizeof(of_node) / sizeof(of_node[0]); i++)
-		if (device_at(init, of_node[i]) != device_at(getpid(), of_node[i]))
+		if (!sandbox_has_mount(of_node[i]) &&
+		    device_at(init, of_node[i]) != device_at(getpid(), of_node[i]))
 			refuse_unmounted(c, of_node[i]);
 	if (!c->ipc_host && device_at(init, CKPT_SHM) == device_at(getpid(), CKPT_SHM))
 		refuse_unmounted(c, CKPT_SHM); /* the node's objects would be copied */

@@ -22,6 +22,7 @@
 #include "ckpt/files/file_checks.h"
 #include "ckpt/error.h"
 #include "ckpt/proc/fds.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/copy_range.h"
 #include "userland/lib/util/fd_path.h"
@@ -37,7 +38,7 @@ const char *runfiles_place(const char *path)
 {
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
-	if (image_inner(path))
+	if (image_inner(path) || sandbox_is_private(path))
 		return NULL;
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0)

@@ -16,6 +16,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 
@@ -154,6 +155,8 @@ bool files_is_virtual(const char *path)
 
 	if (image_in_overlay(path))
 		return false;
+	if (sandbox_is_private(path))
+		return true;
 	path = image_inner(path) ?: path;
 	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))

@@ -24,7 +24,7 @@ struct ckpt_file {
  */
 void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
 
-/* Returns true for paths that the kernel or the supervisor provides on every node (/proc, /sys, /dev). */
+/* Returns true for paths that the kernel or the supervisor provides on every node: /proc, /sys, /dev, a private /tmp. */
 bool files_is_virtual(const char *path);
 /* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
 bool files_is_log(const char *path);

@@ -84,8 +84,11 @@ bool app_volume_is(dev_t device)
 {
 	struct stat st;
 
-	return app_volume.name && stat(volume_device_link(app_volume.name).path, &st) == 0 &&
-	       st.st_rdev == device;
+	if (!app_volume.name)
+		return false;
+	if (stat(volume_device_link(app_volume.name).path, &st) == 0)
+		return st.st_rdev == device;
+	return stat(CONTENT, &st) == 0 && st.st_dev == device; /* a sandbox hides the device */
 }
 
 static int percent(uint64_t available, uint64_t total)

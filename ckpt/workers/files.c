@@ -9,6 +9,7 @@
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/workers/draft.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SHM "/dev/shm/"
@@ -42,7 +43,7 @@ static bool can_be_opened_again(const char *path, const struct stat *st, char *c
 {
 	if (runfiles_place(path) && !check_in_data_dirs(data, path))
 		return false;
-	if (files_is_virtual(path) && strncmp(path, SHM, strlen(SHM)) != 0)
+	if (files_is_virtual(path) && strncmp(path, SHM, strlen(SHM)) != 0 && !sandbox_is_private(path))
 		return is_stateless_device(st);
 	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode);
 }

@@ -1,24 +1,35 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Unit files, environment files, the command lines of units, and the values of the options that they become. */
+/* Unit files, the rules of their sandboxes, the command lines of units, and the values of the options that they become. */
 #include <assert.h>
 #include <stdint.h>
 #include <string.h>
 
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/unit_file.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/unit/syntax.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static void check_setting(void *size, const char *section, const char *key, const char *value)
+{
+	assert(*key && !strchr(key, '=') && !strchr(value, '\n') &&
+	       strlen(section) + strlen(value) < *(size_t *)size);
+}
+
 static void try_assignments(char *text, size_t size)
 {
 	_fclose_ FILE *file = fmemopen(text, size + 1, "r");
-	json_auto_t *found = json_object();
-	const char *key;
-	json_t *value;
 
-	syntax_read_assignments(file, found);
-	json_object_foreach(found, key, value) assert(*key && json_string_length(value) < size);
+	unit_file_read(file, check_setting, &size);
+}
+
+static void try_sandbox_rules(const char *text)
+{
+	sandbox_select(text);
+	for (size_t i = 0; i < app_sandbox.n; i++)
+		assert(*app_sandbox.rules[i].path == '/' && sandbox_nearest_rule(app_sandbox.rules[i].path));
 }
 
 /* A shell that removes the quotes gets the word back, and sees no special character outside them. */
@@ -60,6 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	_free_ char *text = strndup((const char *)data, size);
 
 	try_assignments(text, strlen(text));
+	try_sandbox_rules(text);
 	try_quoting(text);
 	try_settings(text);
 	return 0;

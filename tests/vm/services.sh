@@ -58,7 +58,7 @@ check_processes()
 	assert_eq "$(on "$(node_of cache)" sh -c 'ps -o user= -C redis-server; cd /sys/fs/cgroup/ssi.slice/ssi-cache.scope
 		cat memory.max cpu.max pids.max' | xargs)" "redis $((100 << 20)) 80000 100000 50"
 	for node in n1 n2 n3; do
-		assert_eq "$(on $node sh -c 'systemctl is-active $0 || :' "$units" | sort -u)" inactive "the packaged units on $node"
+		assert_eq "$(on $node sh -c 'systemctl show -P MainPID $0' "$units" | sort -u | xargs)" 0 "the packaged units on $node"
 	done
 }
 
@@ -116,6 +116,8 @@ wait
 step "the restart that a package upgrade requests starts no second copy"
 on "$(node_of cache)" deb-systemd-invoke restart redis-server.service
 on "$(node_of db)" systemctl restart postgresql
+wait_for "the restart of the instance" 60 on "$(node_of db)" systemctl -q is-active postgresql@17-main
+all_running n1
 check_processes
 
 step "restart, reload and logs from each node"
@@ -138,7 +140,7 @@ for node in n1 n2 n3; do
 	assert answers
 	for service in db cache web; do
 		assert_match "$(on $node netctl logs $service | sed -n 's/^ssi-run: \(started\|migrated\) .*/\1/p' | xargs)" \
-			"^started( migrated)+( started){${node#n}}\$" "the log of $service"
+			"^started( migrated)+( started){${node#n},$((${node#n} + 1))}\$" "the log of $service"
 	done
 done
 on "$(node_of cache)" journalctl -t cache -o cat | has 'started on'

@@ -325,6 +325,8 @@ static int take_start_record(void)
 
 	if (*run.opts.image_options.reference)
 		return app_image_capture();
+	if (service_probed_definition())
+		return unit_capture_start(&run.opts, service_probed_definition());
 	err = run.opts.again ? start_record_read(0, &run.opts) : start_record_capture(&run.opts);
 	if (err < 0)
 		log_err("%s: cannot record how the application is started: %s%s", run.opts.name,
@@ -502,6 +504,8 @@ int main(int argc, char **argv)
 		return unit_describe_main(argv[2]);
 	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)
 		return unit_block_main(argv + 2);
+	if (argc == 4 && strcmp(argv[1], UNIT_ACTION_OPTION) == 0)
+		return unit_action_main(argv[2], argv[3]);
 	if (argc >= 2 && strcmp(argv[1], "--remote") == 0) { /* netd may add --no-enter */
 		code = run_remote(argc == 2);
 		restart_if_requested();

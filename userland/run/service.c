@@ -8,20 +8,29 @@
 #include <sys/prctl.h>
 
 #include "userland/lib/proto/service.h"
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/image/description.h"
 #include "userland/run/service_defaults.h"
+#include "userland/run/unit/unit.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
 #define LAST_OPTION	"last" /* the value of a final --node, which shows that all options were parsed */
 
 static json_t *words; /* kept, because the options point to its strings */
 static char **word_list;
+static json_t *started;
+
+json_t *service_probed_definition(void)
+{
+	return field_true(json_object_get(started, "unit"), "probe") ? started : NULL;
+}
 
 static void add_word(const char *word)
 {
@@ -35,7 +44,10 @@ static void add_options(json_t *layer)
 
 	json_array_foreach(json_object_get(layer, "options"), i, word)
 	{
-		if (strcmp(json_string_value(word) ?: "", NO_HEALTH_CHECK))
+		const char *text = json_string_value(word) ?: "";
+
+		if (strcmp(text, NO_HEALTH_CHECK) && strcmp(text, UNIT_NO_SANDBOX) &&
+		    strcmp(text, UNIT_NO_DATA))
 			json_array_append(words, word);
 	}
 }
@@ -117,6 +129,9 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	o->service = !field_true(definition, SERVICE_CARRIER);
 	if (!o->service)
 		json_object_set_new(o->settings, SERVICE_CARRIER, json_true());
+	if (json_object_get(definition, "unit"))
+		json_object_set_new(o->settings, SETTING_UNIT, json_true());
+	started = definition;
 	return result;
 }
 
@@ -128,6 +143,8 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 
 	if (result != OPTS_RUN)
 		return result;
+	if (service_probed_definition())
+		return unit_capture_start(o, definition) < 0 ? OPTS_ERROR : OPTS_DONE;
 	return *o->image_options.reference && image_describe(&o->image_options, o->user, o->cmd, &unused) < 0
 		       ? OPTS_ERROR
 		       : OPTS_DONE;
@@ -180,7 +197,7 @@ static void ignore_order(json_t *given, const char *option)
 	json_object_set_new(given, option, set);
 }
 
-static json_t *meaning_of(struct run_opts *o)
+static json_t *meaning_of(struct run_opts *o, json_t *definition)
 {
 	static const char *const parsed[] = {"health-interval", "health-timeout", "health-failures",
 					     "weight"};
@@ -189,7 +206,9 @@ static json_t *meaning_of(struct run_opts *o)
 		json_object_del(o->given, parsed[i]);
 	ignore_order(o->given, "data");
 	ignore_order(o->given, "mount");
-	return json_pack("[O O o i]", o->given, o->settings, health_to_json(&o->health), o->weight);
+	return json_pack("[O O o i b b]", o->given, o->settings, health_to_json(&o->health), o->weight,
+			 field_contains(definition, "options", UNIT_NO_SANDBOX),
+			 field_contains(definition, "options", UNIT_NO_DATA));
 }
 
 static enum opts_result describe(struct run_opts *o, json_t *definition, const char *name)
@@ -216,7 +235,7 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
 	json_object_set_new(result, "volume", json_string(volume_option_name(o)));
 	json_object_set(result, "rules", o->rules);
-	json_object_set_new(result, "meaning", meaning_of(o));
+	json_object_set_new(result, "meaning", meaning_of(o, definition));
 	json_object_set_new(result, "share", json_boolean(o->share));
 	if (json_dumpf(result, stdout, JSON_COMPACT) == 0)
 		return OPTS_DONE;

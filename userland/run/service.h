@@ -7,5 +7,7 @@
 
 /* Like opts_parse(), but also accepts the two command lines that read a definition. */
 enum opts_result service_parse(struct run_opts *o, int argc, char **argv);
+/* Returns the definition that is being started if its unit needs a probe, or NULL. */
+json_t *service_probed_definition(void);
 
 #endif

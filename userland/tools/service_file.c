@@ -2,6 +2,7 @@
 #include "userland/tools/service_file.h"
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/tools/service_takeover.h"
 
 #define HEAD_START_MS 10000 /* how long a new service delays the next line */
 
@@ -56,7 +57,9 @@ int service_file_await(struct netctl *c, json_t *rows)
 		}
 	}
 	for (size_t i = 0; r <= EXIT_FAILED && i < json_array_size(rows); i++)
-		r = await_one(c, json_array_get(rows, i), false, &settled) ?: r;
+		r = service_takeover_finish(c, json_object_get(json_array_get(rows, i), "request"),
+					    await_one(c, json_array_get(rows, i), false, &settled))
+			    ?: r;
 	return r;
 }
 

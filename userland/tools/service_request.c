@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/proto/service.h"
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -107,6 +108,8 @@ static int take_own(json_t *args, const char *option, const char *value)
 		json_object_set_new(definition, option, json_string(value));
 	else if (!strcmp(option, "unit"))
 		json_object_set_new(args, option, json_string(value));
+	else if (!strcmp(option, "no-sandbox") || !strcmp(option, "no-data"))
+		json_array_append_new(json_object_get(definition, "options"), json_sprintf("--%s", option));
 	else if (!value)
 		json_object_set_new(args, strcmp(option, "stopped") ? "no_wait" : option, json_true());
 	return EXIT_OK;
@@ -169,6 +172,11 @@ int service_request_parse(struct netctl *c, json_t *args)
 		r = take_option(c, args, &i);
 	while (++i < c->n_rest)
 		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
+	if (r == EXIT_OK && !json_object_get(args, "unit") &&
+	    (field_contains(definition, "options", UNIT_NO_SANDBOX) ||
+	     field_contains(definition, "options", UNIT_NO_DATA)))
+		return print_error(EXIT_USAGE, "omit the option",
+				   UNIT_NO_SANDBOX " and " UNIT_NO_DATA " require --unit");
 	return r;
 }
 
@@ -286,11 +294,12 @@ static int complete_environment(json_t *definition, json_t *from_files, json_t *
 	return r;
 }
 
-int service_request_complete(struct netctl *c, json_t *args, json_t *old)
+int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 {
-	json_t *definition = json_object_get(args, "definition"), *description = NULL;
+	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition"),
+	       *description = NULL;
 	const char *unit = field_string(args, "unit"), *name = field_text(args, "name");
-	int r = unit ? service_unit_read(c, unit, definition) : EXIT_OK;
+	int r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 
 	r = r ?: describe(c, name, definition, &description);
 	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
@@ -302,9 +311,9 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *old)
 		json_object_set(args, "rules", json_object_get(description, "rules"));
 		json_object_set(args, "share", json_object_get(description, "share"));
 	}
-	if (r == EXIT_OK && unit && !(c->take && is_unchanged(definition, old)))
-		r = service_unit_take(c, definition, field_text(json_object_get(args, "rules"), "nodes"),
-				      !old);
+	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
+	    !(c->take && is_unchanged(definition, old)))
+		r = service_unit_take(c, args, !old);
 	json_decref(description);
 	return r;
 }

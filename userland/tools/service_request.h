@@ -13,8 +13,8 @@
 int service_request_parse(struct netctl *c, json_t *args);
 /*
  * Completes the request: translates the unit, lets ssi-run check the options, and reads the environment.
- * `old` is the stored definition, or NULL. Returns like service_request_parse().
+ * `row` is the stored service, or NULL. Returns like service_request_parse().
  */
-int service_request_complete(struct netctl *c, json_t *args, json_t *old);
+int service_request_complete(struct netctl *c, json_t *args, json_t *row);
 
 #endif

@@ -105,6 +105,39 @@ static void add_layer(json_t *lines, const char *indent, json_t *layer, bool val
 		add_word(lines, indent, json_string_value(json_array_get(command, i)) ?: "", false);
 }
 
+char *service_settings_text(json_t *keys)
+{
+	char *text = NULL;
+	size_t size;
+	FILE *out = must(open_memstream(&text, &size));
+
+	for (size_t i = 0; i < json_array_size(keys); i++)
+		fprintf(out, " %s=", json_string_value(json_array_get(keys, i)) ?: "");
+	fclose(out);
+	return print_plain(text, "");
+}
+
+static void add_unit_lists(json_t *lines, json_t *unit)
+{
+	_free_ char *sandbox = service_settings_text(json_object_get(unit, "sandbox")),
+		    *omitted = service_settings_text(json_object_get(unit, "omitted"));
+	static const char *const orders[] = {"after", "before"};
+
+	if (field_true(unit, "probe"))
+		json_array_append_new(lines, json_string("from the unit: the environment at each start"));
+	if (*sandbox)
+		json_array_append_new(lines, json_sprintf("from the unit: the sandbox%s", sandbox));
+	for (size_t k = 0; k < 2; k++)
+		for (size_t i = 0; i < json_array_size(json_object_get(unit, orders[k])); i++)
+			json_array_append_new(lines,
+					      json_sprintf("from the unit: %s %s", orders[k],
+							   json_string_value(json_array_get(
+								   json_object_get(unit, orders[k]), i))
+								   ?: ""));
+	if (*omitted)
+		json_array_append_new(lines, json_sprintf("not applied:%s", omitted));
+}
+
 static json_t *lines_of(json_t *definition, bool values)
 {
 	json_t *lines = json_array(), *own = json_array();
@@ -114,6 +147,7 @@ static json_t *lines_of(json_t *definition, bool values)
 	json_decref(own);
 	add_layer(lines, "", definition, values);
 	add_layer(lines, "from the unit: ", json_object_get(definition, "unit"), values);
+	add_unit_lists(lines, json_object_get(definition, "unit"));
 	return lines;
 }
 

@@ -20,5 +20,7 @@ void service_print_indented(const char *text);
 void service_print_lines(json_t *lines);
 /* Prints a warning for each instance in the field "killed" of a command's result. */
 void service_warn_of_kills(json_t *result);
+/* Returns the names of unit settings as " A= B=". The caller frees the text. */
+char *service_settings_text(json_t *keys);
 
 #endif

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service_unit.h"
 
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/tools/service_takeover.h"
+#include "userland/tools/service_text.h"
 
 #define DIFFERENCES_SHOWN 10
 
@@ -26,41 +29,90 @@ static bool is_option(json_t *word, const char *option)
 	return strcspn(text, "=") == strlen(option) && !strncmp(text, option, strlen(option));
 }
 
-static bool has_option(json_t *options, const char *option)
+/* Returns the values of an option, or NULL if there is none. For --volume, they are the places. */
+static json_t *option_values(json_t *options, const char *option)
 {
-	for (size_t i = 0; i < json_array_size(options); i++)
-		if (is_option(json_array_get(options, i), option))
-			return true;
-	return false;
-}
+	json_t *values = NULL;
 
-static void remove_data_options(json_t *options)
-{
-	for (size_t i = json_array_size(options); i-- > 0;) {
-		if (is_option(json_array_get(options, i), "--data")) {
-			json_array_remove(options, i);
-			json_array_remove(options, i);
-		}
+	for (size_t i = 0; i < json_array_size(options); i++) {
+		const char *word = json_string_value(json_array_get(options, i)), *value;
+
+		if (!is_option(json_array_get(options, i), option))
+			continue;
+		value = strchr(word, '=') ? strchr(word, '=') + 1
+					  : json_string_value(json_array_get(options, ++i));
+		values = values ?: json_array();
+		json_array_append_new(values, json_string(strchr(value ?: "", '/') ?: ""));
 	}
+	return values;
 }
 
-int service_unit_read(struct netctl *c, const char *unit, json_t *definition)
+static json_t *given_directories(json_t *definition)
 {
-	json_auto_t *result = NULL;
-	json_t *description;
-	int r = query(c, "unit-describe", json_pack("{ss}", "unit", unit), &result);
+	return option_values(json_object_get(definition, "options"), "--data")
+		       ?: field_contains(definition, "options", UNIT_NO_DATA) ? json_array()
+									      : NULL;
+}
 
+static bool has_unit(json_t *definition, const char *unit)
+{
+	const char *name = field_text(json_object_get(definition, "unit"), "name");
+
+	return !strncmp(name, unit, strlen(unit)) &&
+	       (!name[strlen(unit)] || !strcmp(name + strlen(unit), ".service"));
+}
+
+/* An existing service keeps the directories that were found for it, whatever the server has open now. */
+static json_t *describe_request(json_t *args, json_t *row)
+{
+	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
+	json_auto_t *was_given = given_directories(old);
+	const bool keeps = has_unit(old, field_text(args, "unit")) && !was_given &&
+			   !field_true(args, "confirms");
+	const char *node = json_string_value(json_array_get(json_object_get(row, "nodes"), 0))
+				   ?: field_string(json_object_get(args, "resolved"), "node") ?: field_string(definition, "node");
+
+	return json_pack("{ss ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"), "service",
+			 field_text(args, "name"), "node", node, "no_sandbox",
+			 field_contains(definition, "options", UNIT_NO_SANDBOX), "shares",
+			 field_contains(definition, "options", "--share"), "confirms",
+			 field_true(args, "confirms"), "given", given_directories(definition), "kept",
+			 keeps ? option_values(json_object_get(json_object_get(old, "unit"), "options"),
+					       "--data")
+					 ?: json_array()
+			       : NULL,
+			 "volume", option_values(json_object_get(definition, "options"), "--volume"));
+}
+
+/* Nodes of release 0.3 do not know these options, and have no sandbox to leave out. */
+static void remove_unit_options(json_t *options)
+{
+	for (size_t i = json_array_size(options); i-- > 0;)
+		if (is_option(json_array_get(options, i), UNIT_NO_SANDBOX) ||
+		    is_option(json_array_get(options, i), UNIT_NO_DATA))
+			json_array_remove(options, i);
+}
+
+int service_unit_read(struct netctl *c, json_t *args, json_t *row)
+{
+	json_t *definition = json_object_get(args, "definition"), *description;
+	json_auto_t *result = NULL;
+	int r;
+
+	netctl_slow(c, "netctl: examining %s ...", field_text(args, "unit"));
+	r = query(c, "unit-describe", describe_request(args, row), &result);
 	if (r != EXIT_OK)
 		return r;
 	json_decref(local);
 	local = json_incref(json_array_get(result, 0));
 	description = json_object_get(local, "description");
 	if (!json_object_get(description, "unit"))
-		return print_error(EXIT_FAILED, field_text(description, "remedy"), "--unit %s: %s", unit,
-				   field_text(description, "error"));
+		return print_error(EXIT_FAILED, field_text(description, "remedy"), "--unit %s: %s",
+				   field_text(args, "unit"), field_text(description, "error"));
 	json_object_set(definition, "unit", json_object_get(description, "unit"));
-	if (has_option(json_object_get(definition, "options"), "--data"))
-		remove_data_options(json_object_get(json_object_get(description, "unit"), "options"));
+	json_object_set(args, "is_assumed", json_object_get(description, "is_assumed"));
+	if (!field_true(json_object_get(description, "unit"), "probe"))
+		remove_unit_options(json_object_get(definition, "options"));
 	return EXIT_OK;
 }
 
@@ -117,14 +169,12 @@ static bool is_eligible(const char *node, const char *nodes)
 	return !*nodes;
 }
 
-static int check_nodes(struct netctl *c, const char *unit, const char *nodes)
+static int compare_nodes(json_t *result, const char *unit, const char *nodes)
 {
-	json_auto_t *result = NULL;
 	struct differences d = {0};
 	_free_ char *text = NULL;
 	json_t *answer;
 	size_t i, size;
-	int r = query(c, "unit-describe", json_pack("{ss sb}", "unit", unit, "all", true), &result);
 
 	d.text = must(open_memstream(&text, &size));
 	json_array_foreach(result, i, answer)
@@ -136,7 +186,7 @@ static int check_nodes(struct netctl *c, const char *unit, const char *nodes)
 		fprintf(d.text, "; and %d more", d.count - DIFFERENCES_SHOWN);
 	fclose(d.text);
 	if (!d.count)
-		return r;
+		return EXIT_OK;
 	return print_error(
 		EXIT_FAILED,
 		"make the nodes equal, for example with `netctl push`, or exclude some with --nodes",
@@ -165,36 +215,120 @@ static int make_state_directories(json_t *options)
 	return EXIT_OK;
 }
 
-static void print_notes(struct netctl *c, json_t *definition, const char *unit, const char *nodes)
+#define print_note(unit, format, ...) fprintf(stderr, "note: %s: " format "\n", unit, ##__VA_ARGS__)
+
+static void print_data_note(json_t *definition, const char *unit)
 {
+	_free_ char *dirs = table_text(json_object_get(definition, "data"), 0);
+
+	if (json_array_size(json_object_get(definition, "data")))
+		print_note(unit,
+			   "its data in %s migrates with the service, but does not fail over; for failover, "
+			   "put it on a volume with "
+			   "`netctl volume create NAME --size SIZE --from DIR` and --volume NAME:DIR",
+			   dirs);
+	else if (!field_string(definition, "volume") && !field_contains(definition, "options", UNIT_NO_DATA))
+		print_note(unit, "it has no state directory; if the program stores data, add --data DIR");
+}
+
+void service_unit_print_notes(json_t *definition)
+{
+	static json_t *printed;
+	json_t *note;
+	size_t i;
+
+	printed = printed ?: json_object();
+	json_array_foreach(json_object_get(json_object_get(local, "description"), "notes"), i, note)
+	{
+		json_auto_t *line = json_sprintf("note: %s: %s\n",
+						 field_text(json_object_get(definition, "unit"), "name"),
+						 json_string_value(note));
+
+		if (!json_object_get(printed, json_string_value(line)))
+			fputs(json_string_value(line), stderr);
+		json_object_set(printed, json_string_value(line), json_true());
+	}
+}
+
+static void print_notes(struct netctl *c, json_t *definition, json_t *answers, const char *nodes)
+{
+	const char *unit = field_text(json_object_get(definition, "unit"), "name");
+	_free_ char *omitted =
+		service_settings_text(json_object_get(json_object_get(definition, "unit"), "omitted"));
 	json_auto_t *members = NULL;
 	json_t *item;
 	size_t i;
 
-	json_array_foreach(json_object_get(json_object_get(local, "description"), "notes"), i, item)
-		fprintf(stderr, "note: %s: %s\n", unit, json_string_value(item));
-	if (!json_array_size(json_object_get(definition, "data")) && !field_string(definition, "volume"))
-		fprintf(stderr,
-			"note: %s: it has no state directory; if the program stores data, add --data DIR\n",
-			unit);
+	service_unit_print_notes(definition);
+	if (*omitted)
+		print_note(unit, "these settings are not applied:%s", omitted);
+	print_data_note(definition, unit);
+	json_array_foreach(answers, i, item)
+	{
+		json_t *dependents = json_object_get(json_object_get(item, "description"), "dependents");
+		_free_ char *names = table_text(dependents, 0);
+
+		if (json_array_size(dependents))
+			print_note(unit,
+				   "on %s, these units require it and continue, so they must be able to "
+				   "reach the service: %s",
+				   field_text(item, "node"), names);
+	}
 	query(c, "nodes", NULL, &members);
 	json_array_foreach(members, i, item)
 	{
 		if (!field_equals(item, "state", "up") && is_eligible(field_text(item, "node"), nodes))
-			fprintf(stderr, "note: %s: %s is not up and was not checked\n", unit,
-				field_text(item, "node"));
+			print_note(unit, "%s is not up and was not checked", field_text(item, "node"));
 	}
 }
 
-int service_unit_take(struct netctl *c, json_t *definition, const char *nodes, bool is_new)
+/* Sets the field "takeover" to the nodes on which the unit runs. The data of any other node is probably not current. */
+static int note_active_nodes(json_t *args, json_t *answers, bool is_new)
 {
-	json_t *translation = json_object_get(definition, "unit");
-	const char *unit = field_text(translation, "name");
-	int r = check_nodes(c, unit, nodes);
+	json_t *definition = json_object_get(args, "definition"), *answer;
+	json_auto_t *active = json_array();
+	_free_ char *names = NULL;
+	size_t i;
 
+	json_array_foreach(answers, i, answer)
+	{
+		if (field_true(json_object_get(answer, "description"), "active"))
+			json_array_append(active, json_object_get(answer, "node"));
+	}
+	if (!json_array_size(active))
+		return EXIT_OK;
+	json_object_set_new(args, "takeover", json_pack("{sO sb}", "nodes", active, "is_new", is_new));
+	if (!is_new || !json_array_size(json_object_get(definition, "data")) ||
+	    json_object_get(definition, "node") ||
+	    json_object_get(json_object_get(args, "resolved"), "node") ||
+	    field_true(json_object_get(local, "description"), "active"))
+		return EXIT_OK;
+	names = table_text(active, 0);
+	return print_error(EXIT_FAILED, "name the node that has the current data with --node",
+			   "--unit %s: it runs on %s, but not on %s", field_text(args, "unit"), names,
+			   field_text(local, "node"));
+}
+
+int service_unit_take(struct netctl *c, json_t *args, bool is_new)
+{
+	json_t *definition = json_object_get(args, "definition"),
+	       *translation = json_object_get(definition, "unit");
+	const char *unit = field_text(translation, "name"),
+		   *nodes = field_text(json_object_get(args, "rules"), "nodes");
+	json_auto_t *answers = NULL;
+	int r = query(c, "unit-describe",
+		      json_pack("{ss sb sO*}", "unit", unit, "all", true, "paths",
+				json_object_get(json_object_get(local, "description"), "paths")),
+		      &answers);
+
+	r = r ?: compare_nodes(answers, unit, nodes) ?: note_active_nodes(args, answers, is_new);
 	if (r != EXIT_OK || c->take_args)
 		return r;
-	print_notes(c, definition, unit, nodes);
+	print_notes(c, definition, answers, nodes);
+	if (field_true(args, "is_assumed") && json_array_size(json_object_get(definition, "data")) &&
+	    !service_takeover_awaits_start(c, args))
+		print_note(unit, "it is not running, so its data directory is not confirmed; if the data is "
+				 "elsewhere, use --data");
 	return is_new && !json_object_get(definition, "node")
 		       ? make_state_directories(json_object_get(translation, "options"))
 		       : EXIT_OK;

@@ -5,12 +5,14 @@
 
 #include "userland/tools/netctl.h"
 
-/* Sets the field "unit" of the definition (lib/proto/service.h). */
-int service_unit_read(struct netctl *c, const char *unit, json_t *definition);
+/* `args` is the request. Sets the field "unit" of its definition (lib/proto/service.h). `row` is the stored service, or NULL. */
+int service_unit_read(struct netctl *c, json_t *args, json_t *row);
 /*
- * Checks the nodes that may run the service, and creates the state directories of a new one. `nodes` is the value
- * of --nodes, or "".
+ * Checks the nodes that may run the service, and creates the state directories of a new one. If the unit runs on some
+ * nodes, the request gets the field "takeover": {"nodes","is_new"}.
  */
-int service_unit_take(struct netctl *c, json_t *definition, const char *nodes, bool is_new);
+int service_unit_take(struct netctl *c, json_t *args, bool is_new);
+/* Prints the notes of the last service_unit_read() that have not been printed yet. */
+void service_unit_print_notes(json_t *definition);
 
 #endif

@@ -4,23 +4,20 @@
 # Verify `netctl service add --unit`, the journal and a plain reboot on nodes that run systemd. The programs run as root,
 # because the host may not allow others to migrate; tests/vm/services.sh has Debian's packages.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/lib.sh"
-tmpdir
-export NETD=0 INIT=/usr/local/libexec/systemd-init LAYER=$TEST_O/net/$TEST_NAME.layer
-install -D "$TEST_TOP/tests/net/support/systemd-init" "$LAYER$INIT"
-install -D /dev/stdin "$LAYER/usr/local/bin/demo" <<'END'
+. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+add_file /usr/local/bin/demo 755 <<'END'
 #!/bin/sh
 printf 'started with'; printf ' <%s>' "$@"; echo
 echo "$TOKEN $(umask) $(ulimit -n) $RUNTIME_DIRECTORY $STATE_DIRECTORY" >/run/demo/seen
 exec count-server 6379
 END
-install -D /dev/stdin "$LAYER/etc/demo/demo.conf" <<<'port 7000'
-install -D /dev/stdin "$LAYER/etc/default/demo" <<'END'
+add_file /etc/demo/demo.conf 755 <<<'port 7000'
+add_file /etc/default/demo 755 <<'END'
 # comment
 OPTIONS="-a  *"
 TOKEN='very secret'
 END
-install -D -m 644 /dev/stdin "$LAYER/usr/lib/systemd/system/demo.service" <<'END'
+add_file /usr/lib/systemd/system/demo.service <<'END'
 [Unit]
 After=network.target
 [Service]
@@ -39,11 +36,10 @@ Restart=always
 [Install]
 WantedBy=multi-user.target
 END
-printf '[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n' >"$LAYER/usr/lib/systemd/system/own.service"
+printf '[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n' | add_file /usr/lib/systemd/system/own.service
 
-booted() { wait_for "$1 has booted" 20 on "$1" systemctl -q is-active netssi-drain 2>/dev/null; }
-unit_is() { [ "$(on "$1" systemctl is-active demo || :)" = "$2" ]; }
-blocked() { on "$1" test -e /etc/systemd/system/"${2:-demo}".service.d/zz-netssi-service.conf; }
+unit_is() { [ "$(on "$1" systemctl show -P SubState demo)" = "$2" ]; }
+blocked() { is_blocked "$1" "${2:-demo}"; }
 where() { get "$1" apps '.[] | select(.app == "demo").node'; }
 off() { cluster status | has "$1 off"; }
 reboot_node()
@@ -60,12 +56,7 @@ refuses()
 	assert_match "$(cat "$TMP/err")" "$2"
 }
 
-cluster_up
-for node in n1 n2 n3; do
-	booted $node
-done
-cluster_vip
-long_lease
+systemd_cluster 3
 
 step "units that cannot become a service"
 refuses none 'the unit is not installed'
@@ -78,7 +69,7 @@ on n3 systemctl enable demo
 on n2 sh -c 'cp /etc/demo/demo.conf /run/; echo 1 >/etc/demo/demo.conf'
 on n3 sh -c 'touch /etc/demo/extra; mv /usr/local/bin/demo /run/program'
 refuses demo 'n2: file /etc/demo/demo.conf differs; n3: program /usr/local/bin/demo is missing; n3: file /etc/demo/extra exists only'
-assert unit_is n1 active
+assert unit_is n1 running
 on n2 cp /run/demo.conf /etc/demo/
 wait_for "the packaged program runs" 5 on n1 test -s /run/demo/seen
 expected=$(on n1 cat /run/demo/seen)
@@ -89,18 +80,18 @@ on n1 sh -c 'cd /run/demo && seq 100000 | xargs touch'
 cluster kill n3
 wait_get n1 nodes '.[2].state' dead 20
 on n1 netctl service add demo --unit demo 2>"$TMP/err"
-assert has 'these settings are not applied: ProtectHome=$' "$TMP/err"
+lacks 'not applied' <"$TMP/err"
 assert has 'n3 is not up and was not checked' "$TMP/err"
 started="started with <-a> <*> <it's good day> <demo> <\$5>"
 has_started() { [ "$(on "$1" journalctl -t demo -o cat | grep -cxF "$started")" = "$2" ]; }
 wait_for "the unit and the service have the same arguments" 5 has_started n1 2
-assert unit_is n1 inactive
+assert unit_is n1 exited
 wait_for "the program runs" 5 on n1 test -s /run/demo/seen
 assert_eq "$(on n1 cat /run/demo/seen)" "$expected"
 on n1 netctl export | lacks secret
 wait_for "n2 blocks the unit" 10 blocked n2
-on n2 flock /run/netssi/units.lock systemctl restart demo
-assert unit_is n2 inactive
+wait_for "the proxy on n2" 10 unit_is n2 exited
+on n2 systemctl start demo
 on n2 netctl service add demo --unit demo 2>/dev/null | has unchanged
 on n2 sh -c 'netctl export >/run/cluster.conf && netctl -f /run/cluster.conf'
 assert has_started n1 2
@@ -109,7 +100,7 @@ step "a node that was down stops its copy"
 cluster start n3
 booted n3
 wait_for "n3 blocks the unit" 20 blocked n3
-wait_for "n3 stops the unit" 10 unit_is n3 inactive
+wait_for "n3 stops the unit" 10 unit_is n3 exited
 
 step "a plain reboot migrates the service, and the node takes work again"
 count_begin -i 20
@@ -117,7 +108,7 @@ for round in 1 2; do
 	node=$(where n1)
 	reboot_node "$node"
 	[ "$(where "$node")" != "$node" ] || fail "round $round: the service is still on $node"
-	assert unit_is "$node" inactive
+	wait_for "the proxy on $node" 10 unit_is "$node" exited
 done
 wait_get "$node" vips '.[0].state' up 20
 on n1 netctl migrate demo "$node"
@@ -135,7 +126,7 @@ for node in n1 n2 n3; do
 done
 on n2 flock /run/netssi/units.lock rm -rf /var/lib/demo
 on n2 systemctl start demo
-assert unit_is n2 active
+assert unit_is n2 running
 on n2 systemctl stop demo
 
 step "a unit with a drop-in controls its application again after a reboot"

@@ -260,6 +260,16 @@ int ckpt_nofollow(bool on)
 	return step(on ? "no links" : "links again");
 }
 
+int sandbox_bind_mounts(char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+
+int sandbox_seal_mounts(char[CKPT_ERROR_MAX])
+{
+	return 0;
+}
+
 bool criu_lacks_library(pid_t)
 {
 	return false;

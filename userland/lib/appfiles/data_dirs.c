@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -71,10 +72,12 @@ static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 	_free_ char *its = NULL;
 	bool found = false;
 	size_t room = 0;
+	char node[DATA_LINK_MAX];
 	struct stat st;
 
 	while (f && !found && getdelim(&its, &room, 0, f) > 0)
-		found = data_dirs_overlap(its, dir) && lstat(its, &st) == 0 && !S_ISLNK(st.st_mode);
+		found = data_dirs_overlap(its, dir) && lstat(its, &st) == 0 && !S_ISLNK(st.st_mode) &&
+			!data_dirs_link(its, node);
 	if (f)
 		fclose(f);
 	return found;
@@ -96,7 +99,8 @@ bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX])
 	char text[PATH_MAX] = "";
 	int at = 0;
 
-	if (readlink(dir, text, sizeof(text) - 1) > 0)
+	if (readlink(dir, text, sizeof(text) - 1) > 0 ||
+	    lgetxattr(dir, DATA_PLACEHOLDER, text, sizeof(text) - 1) > 0)
 		sscanf(text, "%63[A-Za-z0-9._-]:/%n", node, &at);
 	if (!at)
 		*node = '\0';

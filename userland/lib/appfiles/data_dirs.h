@@ -22,8 +22,12 @@ int data_dirs_note(int lock, char *const *dirs);
  */
 bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
 
-/* A migrated directory leaves a symlink to "NODE:DIR" behind. Returns false if `dir` is no such link. */
-#define DATA_LINK_MAX 64
+/*
+ * A migrated directory leaves a symlink to "NODE:DIR" behind, or a placeholder: a directory with that text in the xattr
+ * DATA_PLACEHOLDER. Returns false if `dir` is neither.
+ */
+#define DATA_PLACEHOLDER "trusted.netssi.migrated"
+#define DATA_LINK_MAX	 64
 bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX]);
 
 #endif

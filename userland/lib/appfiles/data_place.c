@@ -48,6 +48,7 @@
 #define RESTORED       "restored"
 #define PROTECTED \
 	"trusted.netssi.given-up" /* xattr of a DIR.moved that has changes which no other copy has */
+#define PACKAGED  "trusted.netssi.packaged" /* xattr of a DIR that leaves a placeholder */
 #define LOCK_FILE "/run/netssi/data.lock"
 
 struct place {
@@ -146,6 +147,19 @@ static mode_t type_at(int above, const char *name)
 	return fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ? 0 : st.st_mode & S_IFMT;
 }
 
+static bool has_mark(int above, const char *name, const char *mark)
+{
+	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	return fd >= 0 && fgetxattr(fd, mark, NULL, 0) >= 0;
+}
+
+/* Returns true if the entry only says that the content has migrated. */
+static bool is_left_behind(int above, const char *name)
+{
+	return type_at(above, name) == S_IFLNK || has_mark(above, name, DATA_PLACEHOLDER);
+}
+
 /* Inode numbers are reused, and those of an overlay's directories change with each mount. */
 static uint64_t identity_at(int above, const char *name)
 {
@@ -156,7 +170,8 @@ static uint64_t identity_at(int above, const char *name)
 	struct stat st;
 	int mount;
 
-	if (fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode))
+	if (fstatat(above, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISDIR(st.st_mode) ||
+	    has_mark(above, name, DATA_PLACEHOLDER))
 		return 0;
 	/* Linux before 6.5 rejects the flag, and the identity must survive a kernel upgrade. */
 	if (name_to_handle_at(above, name, &u.handle, &mount, AT_HANDLE_FID) < 0 &&
@@ -202,8 +217,10 @@ static int set_aside(const struct place *p, const char *name)
 /* Renames an entry of the directory `from` to DIR.before, or to the first unused DIR.before-N. */
 static int keep(const struct place *p, int from, const char *name)
 {
+	_close_ int fd = openat(from, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	char kept[NAME_MAX + 16];
 
+	fremovexattr(fd, DATA_PLACEHOLDER);
 	strcpy(kept, p->before);
 	for (unsigned int i = 2; renameat2(from, name, p->above, kept, RENAME_NOREPLACE) < 0; i++) {
 		if (errno != EEXIST)
@@ -211,13 +228,6 @@ static int keep(const struct place *p, int from, const char *name)
 		snprintf(kept, sizeof(kept), "%s-%u", p->before, i);
 	}
 	return 0;
-}
-
-static bool has_mark(int above, const char *name, const char *mark)
-{
-	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-
-	return fd >= 0 && fgetxattr(fd, mark, NULL, 0) >= 0;
 }
 
 static bool is_unsettled(int above, const char *name)
@@ -493,7 +503,7 @@ static int commit(const struct place *p)
 
 	if (is_exchanged(p) && type_at(p->own, RESTORED))
 		err = keep(p, p->above, p->moved);
-	else if (is_exchanged(p) && (type_at(p->own, COPY) == S_IFLNK || is_unsettled(p->own, COPY)))
+	else if (is_exchanged(p) && (is_left_behind(p->own, COPY) || is_unsettled(p->own, COPY)))
 		drop_moved(p);
 	return err ?: drop_staging(p);
 }
@@ -521,6 +531,29 @@ int data_place_commit(char *const *dirs)
 
 /* ---- source node, after the migration ---- */
 
+void data_place_mark_packaged(char *const *dirs)
+{
+	for (; dirs && *dirs; dirs++)
+		lsetxattr(*dirs, PACKAGED, "", 0, 0); /* without xattrs, a symlink is left */
+}
+
+/* Creates it as DIR.moved, with the owner and mode of DIR. Returns false if DIR needs none, or after a failure. */
+static bool make_placeholder(const struct place *p, const char *link)
+{
+	_close_ int fd = -1;
+	struct stat st;
+
+	if (p->top >= 0 || !has_mark(p->above, p->name, PACKAGED) ||
+	    fstatat(p->above, p->name, &st, AT_SYMLINK_NOFOLLOW) < 0 || mkdirat(p->above, p->moved, 0700) < 0)
+		return false;
+	fd = openat(p->above, p->moved, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fsetxattr(fd, DATA_PLACEHOLDER, link, strlen(link), 0) == 0 &&
+	    fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 07777) == 0)
+		return true;
+	unlinkat(p->above, p->moved, AT_REMOVEDIR);
+	return false;
+}
+
 /*
  * A full disk has no space for the link. The path is then left empty, which is just as safe. A mount point cannot
  * be absent, so it needs the link.
@@ -528,7 +561,7 @@ int data_place_commit(char *const *dirs)
 static int replace_with_link(const struct place *p, const char *link)
 {
 	const int err = drop_moved(p) ?: gather(p);
-	const bool linked = !err && symlinkat(link, p->above, p->moved) == 0;
+	const bool linked = !err && (make_placeholder(p, link) || symlinkat(link, p->above, p->moved) == 0);
 
 	if (err < 0 || (!linked && p->top >= 0))
 		return err ?: -errno;
@@ -575,7 +608,9 @@ static void update_link(const char *dir, const char *node)
 	    snprintf(link, sizeof(link), "%s:%s", node, dir) >= (int)sizeof(link) ||
 	    place_open(&p, dir, true) < 0)
 		return;
-	if (symlinkat(link, p.own, COPY) == 0)
+	if (has_mark(p.above, p.name, DATA_PLACEHOLDER))
+		lsetxattr(dir, DATA_PLACEHOLDER, link, strlen(link), XATTR_REPLACE);
+	else if (symlinkat(link, p.own, COPY) == 0)
 		renameat(p.own, COPY, p.above, p.name);
 	unlinkat(p.above, p.holder, AT_REMOVEDIR);
 }
@@ -641,7 +676,9 @@ int data_place_prune(const char *dir)
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above == -ENOENT ? 0 : p.above;
-	if (data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
+	if (has_mark(p.above, p.name, DATA_PLACEHOLDER))
+		lremovexattr(dir, DATA_PLACEHOLDER);
+	else if (data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
 		return -errno;
 	return set_aside(&p, p.moved);
 }

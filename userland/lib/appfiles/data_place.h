@@ -63,6 +63,11 @@ void data_place_forget(char *const *dirs);
  * already replaced DIR with the current copy.
  */
 int data_place_leave(const char *dir, uint64_t identity, const char *node);
+/*
+ * Makes these directories, and their copies, leave a placeholder instead of a symlink (data_dirs.h), on which the
+ * scripts of a package would fail. Anything that is put into a placeholder is kept as DIR.before.
+ */
+void data_place_mark_packaged(char *const *dirs);
 /* Like data_dirs_link(), but also finds the link of a mount point. */
 bool data_place_link(const char *dir, char *node);
 void data_place_point(char *const *dirs, const char *node);

@@ -6,7 +6,9 @@
  *   command  array: the program and its arguments; may be empty for an image or a unit
  *   env      {NAME: VALUE}: the environment. The values are secret.
  *   unit     only with --unit: {"name","options","command","env"}, the translation of a systemd unit. The
- *            three fields above extend or replace it.
+ *            three fields above extend or replace it. "sandbox" and "omitted" list the settings that are kept and not
+ *            kept. With "probe", each start takes the environment and the sandbox from systemd (run/unit/probe.h),
+ *            which also expands "command", and "after" and "before" list the units of After= and Before=.
  *   node     only with --node: the node of the first start
  *   data     array: the resolved paths of the --data directories
  *   volume   only with --volume: the name of the volume

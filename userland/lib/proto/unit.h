@@ -1,16 +1,44 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Two modes of ssi-run with which netd handles packaged systemd units:
+ * The modes of ssi-run for packaged systemd units:
  *
- *   ssi-run --describe-unit UNIT   Prints the result of run/unit/translate.h, which can contain secrets, with
- *                                  the "facts" of run/unit/facts.h. It changes nothing.
- *   ssi-run --block-units UNIT...  Stops and blocks these units, and unblocks all others (run/base/unit_block.h).
+ *   ssi-run --describe-unit UNIT        Reads a request on stdin, and prints a description, which can contain secrets.
+ *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/base/unit_block.h).
+ *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
+ *
+ * The request has these optional fields:
+ *
+ *   probes      netd sets it if all nodes have level 0.4
+ *   service     the name of the service
+ *   no_sandbox  true with --no-sandbox
+ *   given       the directories of --data, or none with --no-data
+ *   kept        the directories that an earlier command has found for this service
+ *   volume      an array with the place of --volume
+ *   shares      true with --share, whose instances each have their own files
+ *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
+ *   all         only "facts", "active" and "dependents" are wanted, for the "paths" of another node's description
+ *
+ * The description is {"error","remedy"}, or has these fields:
+ *
+ *   unit        as in service.h
+ *   notes       sentences for the user
+ *   state       only with StateDirectory=: the {"uid","gid","mode"} with which a missing one must be created
+ *   is_assumed  the server is not running, so its data directories are not confirmed
+ *   paths       the configuration that the running server has led to
+ *   facts       see run/unit/facts.h
+ *   active      the unit's own program is running on this node
+ *   dependents  the running services that require the unit
  */
 #ifndef SSI_UNIT_H
 #define SSI_UNIT_H
 
 #define UNIT_DESCRIBE_OPTION "--describe-unit"
 #define UNIT_BLOCK_OPTION    "--block-units"
+#define UNIT_ACTION_OPTION   "--unit-action"
+
+/* Options of a service that only concern its unit. */
+#define UNIT_NO_SANDBOX "--no-sandbox"
+#define UNIT_NO_DATA	"--no-data"
 
 /* The drop-in UNIT_DIR/UNIT.d/UNIT_BLOCK_FILE blocks a unit. */
 #define UNIT_DIR	 "/etc/systemd/system/"

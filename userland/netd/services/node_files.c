@@ -8,12 +8,14 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/ask.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
@@ -21,7 +23,9 @@
 
 #define UNSETTLED_MS 1000
 #define RETRY_MS     30000
-#define DESCRIBE_MS  60000
+#define DESCRIBE_MS  120000 /* systemd may mount file systems for the probe */
+#define RESUME_MS    240000
+#define POLL_MS	     100
 
 static struct {
 	struct netd *netd; /* NULL after node_files_stop() */
@@ -163,8 +167,10 @@ static void on_described(void *call, const struct spawn_result *result)
 
 static void peer_describe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
+	_free_ char *input = json_dumps(request, JSON_COMPACT);
 	const struct spawn describe = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
 							  (char *)field_text(request, "unit"), NULL},
+				       .input = input,
 				       .output = SPAWN_CAPTURE,
 				       .limit_ms = DESCRIBE_MS,
 				       .done = on_described,
@@ -184,12 +190,72 @@ static void on_descriptions(void *request, json_t *answers)
 	ctl_ok(request, result);
 }
 
+/* The field "node" names the node with the data. */
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
+	const uint32_t named = member_find(n->member, field_text(args, "node"));
+	const bool is_usable = named && member_alive(n->member, named) && !member_witness(n->member, named);
 
-	datapath_ask(n->datapath, field_true(args, "all") ? 0 : member_self(n->member), "unit-describe", args,
-		     DESCRIBE_MS, on_descriptions, r);
+	json_object_set_new(args, "probes", json_boolean(member_all_have_level(n->member, LEVEL_0_4)));
+	datapath_ask(n->datapath,
+		     field_true(args, "all") ? 0
+		     : is_usable	     ? named
+					     : member_self(n->member),
+		     "unit-describe", args, DESCRIBE_MS, on_descriptions, r);
+}
+
+/* ---- unit-resume: starts a unit again after a failed takeover ---- */
+
+struct resumption {
+	struct peer_call *call;
+	char unit[NAME_MAX + 1];
+	int polls;
+};
+
+static void on_resumed(void *call, const struct spawn_result *result)
+{
+	if (files.netd)
+		peer_call_answer(call, result && !result->failure
+					       ? json_object()
+					       : answer_error("see `systemctl status` there",
+							      "the unit does not start"));
+}
+
+/* This node may not have applied the removal of the service yet. */
+static void resume_when_unblocked(void *arg)
+{
+	struct resumption *r = arg;
+	json_auto_t *wanted = files.netd ? wanted_units(files.netd) : NULL;
+	const struct spawn start = {.argv = (char *[]){"systemctl", "start", "--", r->unit, NULL},
+				    .done = on_resumed,
+				    .arg = r->call};
+	const bool is_blocked = json_object_get(wanted, r->unit) || files.blocker || files.due;
+
+	if (files.netd && is_blocked && r->polls++ < RESUME_MS / 2 / POLL_MS) {
+		later_call(files.netd->loop, POLL_MS, resume_when_unblocked, r);
+		return;
+	}
+	if (files.netd && (is_blocked || spawn(files.netd->loop, &start, NULL) < 0))
+		on_resumed(r->call, NULL);
+	free(r);
+}
+
+static void peer_resume(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct resumption *r = must(calloc(1, sizeof(*r)));
+
+	r->call = call;
+	field_copy(request, "unit", r->unit, sizeof(r->unit));
+	resume_when_unblocked(r);
+}
+
+static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+
+	ask_node(n, r, member_find(n->member, field_text(args, "node")), "unit-resume", json_incref(args),
+		 RESUME_MS);
 }
 
 int node_files_start(struct netd *n)
@@ -200,7 +266,8 @@ int node_files_start(struct netd *n)
 	files.netd = n;
 	update_in(0);
 	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
-	return peer_handle(n->peers, "unit-describe", peer_describe, n)
+	ctl_register(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
+	return peer_handle(n->peers, "unit-describe", peer_describe, n) ?: peer_handle(n->peers, "unit-resume", peer_resume, n)
 		       ?: kddm_link(n->sets.services, &linker, n);
 }
 

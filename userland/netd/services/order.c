@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The order in which services start and stop: --after, and the shutdown of the cluster. */
+/* The order in which services start and stop: --after, the order of their units, and the shutdown of the cluster. */
 #include "services_int.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member_shutdown.h"
 
-/* {SERVICE: [SERVICE]}, for the services with --after. NULL until it is needed. */
+/* {SERVICE: [SERVICE]}, from --after and from the units. NULL until it is needed. */
 static json_t *cached_graph;
 
 void order_forget(void)
@@ -13,25 +13,23 @@ void order_forget(void)
 	cached_graph = NULL;
 }
 
-static json_t *graph_of(struct netd *n)
+/* Returns {SERVICE: the field of its definition}. */
+static json_t *collect_field(struct netd *n, const char *field, bool with_deleted)
 {
+	json_t *all = json_object();
 	const struct kddm_object *obj;
 
-	if (cached_graph)
-		return cached_graph;
-	cached_graph = json_object();
 	kddm_for_each(n->sets.services, obj)
 	{
 		const struct service_value *v = obj->value;
-		json_auto_t *definition = service_is_definition(obj) && v->flags & SERVICE_AFTER
+		json_auto_t *definition = service_is_definition(obj) &&
+							  (with_deleted || v->goal != SERVICE_DELETE)
 						  ? service_definition(obj)
 						  : NULL;
 
-		if (definition)
-			json_object_setn(cached_graph, obj->key, obj->key_len,
-					 json_object_get(definition, "after"));
+		json_object_setn(all, obj->key, obj->key_len, json_object_get(definition, field));
 	}
-	return cached_graph;
+	return all;
 }
 
 static const char *name_at(json_t *list, size_t i)
@@ -54,6 +52,50 @@ static json_t *reachable(json_t *graph, const char *name)
 				json_array_append(queue, json_array_get(next, i));
 	}
 	return seen;
+}
+
+/* One unit may lie between the two, as postgresql.service does for the instances of its template. */
+static bool unit_follows(json_t *later, json_t *earlier)
+{
+	json_t *after = json_object_get(later, "after");
+
+	for (size_t i = 0; name_at(after, i); i++)
+		if (field_equals(earlier, "name", name_at(after, i)) ||
+		    field_contains(earlier, "before", name_at(after, i)))
+			return true;
+	return field_contains(earlier, "before", field_text(later, "name"));
+}
+
+/* --after takes precedence over the order of the units. */
+static void add_unit_edges(json_t *graph, json_t *units, const char *name)
+{
+	const char *other;
+	json_t *unit;
+
+	json_object_foreach(units, other, unit)
+	{
+		json_auto_t *before_other = strcmp(name, other) &&
+							    unit_follows(json_object_get(units, name), unit)
+						    ? reachable(graph, other)
+						    : NULL;
+
+		if (!before_other || json_object_get(before_other, name))
+			continue;
+		if (!json_object_get(graph, name))
+			json_object_set_new(graph, name, json_array());
+		json_array_append_new(json_object_get(graph, name), json_string(other));
+	}
+}
+
+static json_t *graph_of(struct netd *n)
+{
+	json_auto_t *units = cached_graph ? NULL : collect_field(n, "unit", false);
+	const char *name;
+	json_t *unused;
+
+	cached_graph = cached_graph ?: collect_field(n, "after", true);
+	json_object_foreach(units, name, unused) add_unit_edges(cached_graph, units, name);
+	return cached_graph;
 }
 
 static json_t *reversed(json_t *graph)
@@ -186,7 +228,7 @@ static bool is_declared(struct netd *n, const char *name, json_t *earlier)
 
 json_t *order_refusal(struct netd *n, const char *name, json_t *after, json_t *earlier)
 {
-	json_auto_t *graph = json_copy(graph_of(n)), *backwards = NULL, *dependents = NULL;
+	json_auto_t *graph = collect_field(n, "after", true), *backwards = NULL, *dependents = NULL;
 	const char *other;
 	json_t *unused;
 

@@ -227,9 +227,11 @@ static int put_kept(const struct change *ch)
 {
 	json_auto_t *kept = ch->old ? kept_get(ch->sets, ch->command->name) : first_kept(ch),
 		    *empty = json_object();
+	const bool is_ordered = ch->is->flags & SERVICE_AFTER ||
+				field_true(json_object_get(ch->definition, "unit"), "probe");
 	int err = 0;
 
-	if (ch->is->goal == SERVICE_DELETE || (ch->is->flags & SERVICE_AFTER && (ch->redefines || !ch->old)))
+	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
 		err = kept_put(ch->batch, ch->sets, KEPT_ORDER, empty);
 	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
 		return err;

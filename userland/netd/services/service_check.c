@@ -191,6 +191,9 @@ static bool check_definition(struct command *c)
 	if (flags & SERVICE_AFTER && !(member_require_level(n->member, c->request, LEVEL_0_4, "--after") &&
 				       check_order(c, json_object_get(c->definition, "after"))))
 		return false;
+	if (field_true(json_object_get(c->definition, "unit"), "probe") &&
+	    !member_require_level(n->member, c->request, LEVEL_0_4, "the sandbox of a unit"))
+		return false;
 	if (!service && field_string(json_object_get(c->args, "resolved"), "digest") &&
 	    !member_require_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))
 		return false;

@@ -97,6 +97,8 @@ static void fail_start(struct command *c, const struct instance_value *v)
 	snprintf(remedy, sizeof(remedy),
 		 "the cluster keeps trying until `netctl service %s %s`; see `netctl service show %s`",
 		 may_return ? "rollback" : "stop", c->name, c->name);
+	if (json_object_get(c->args, "takeover")) /* netctl undoes the change */
+		snprintf(remedy, sizeof(remedy), "see `journalctl -t %s` on that node", c->name);
 	ctl_fail(c->request, CTL_FAILED, remedy, "service %s %s%s%s", *v->app ? v->app : c->name,
 		 why ?: "failed", kill ? "; before that, " : "", kill ?: "");
 	end_wait(c);

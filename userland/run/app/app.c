@@ -15,8 +15,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/aftermath.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/start/data_gate.h"
-#include "userland/lib/util/safe_path.h"
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/exit_cause.h"
@@ -98,14 +99,22 @@ static void set_await(char *const *dirs)
 		setenv(SSI_AWAIT, all, 1);
 }
 
-/* The number in a stale PID file would soon be that of another process of the application. */
-static void remove_pid_file(const char *path)
+void app_init_pass_privileges(const struct run_opts *o)
 {
-	const char *name;
-	_close_ int dir = *path ? safe_path_above(path, &name, false) : -1;
+	char text[32];
 
-	if (dir >= 0)
-		unlinkat(dir, name, 0);
+	snprintf(text, sizeof(text), "%lld", (long long)field_int(o->settings, "capabilities"));
+	unsetenv(INIT_CAPABILITIES);
+	if (field_int(o->settings, "capabilities"))
+		setenv(INIT_CAPABILITIES, text, 1);
+	start_record_pass_sandbox();
+}
+
+static void pass_main_question(void)
+{
+	unsetenv(INIT_ASKS_MAIN);
+	if (lifecycle_is_notify() && !run.space.nested)
+		setenv(INIT_ASKS_MAIN, "", 1);
 }
 
 static void set_start_instructions(json_t *settings)
@@ -120,16 +129,13 @@ static void set_start_instructions(json_t *settings)
 		else
 			unsetenv(text);
 	}
-	snprintf(text, sizeof(text), "%lld", (long long)field_int(settings, "capabilities"));
-	unsetenv(INIT_CAPABILITIES);
 	unsetenv(INIT_FORKING);
-	if (field_int(settings, "capabilities"))
-		setenv(INIT_CAPABILITIES, text, 1);
+	pass_main_question();
 	if (lifecycle_is_forking())
 		setenv(INIT_FORKING, field_text(settings, "pid-file"), 1);
 	else if (lifecycle_needs_notify())
 		setenv(INIT_REPORT, "", 1);
-	remove_pid_file(field_text(settings, "pid-file"));
+	node_remove_pid_file();
 }
 
 /* An image's environment must not instruct ssi-init. Its root is mounted where the volumes are. */
@@ -138,6 +144,7 @@ static void set_instructions(const struct run_opts *o)
 	unsetenv(SSI_AWAIT);
 	unsetenv(IMAGE_WORKDIR_ENV);
 	set_start_instructions(o->settings);
+	app_init_pass_privileges(o);
 	if (o->image) {
 		setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1);
 		setenv(NOTICE_ENV, ROOT_NOTICE, 1);
@@ -214,6 +221,9 @@ int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
 	snprintf(pid, sizeof(pid), "%d", MAIN_PID);
+	pass_main_question();
+	if (field_true(run.opts.settings, SETTING_SANDBOX))
+		setenv(INIT_REOPENS, "", 1);
 	execv(installed_helper("ssi-init"), argv);
 	return RUN_EXIT;
 }
@@ -254,7 +264,9 @@ int app_prepare(void)
 void app_set_pids(const pid_t *pids)
 {
 	run.pid = space_host_pid(pids, run.space.nested ? 1 : ROOT_PID);
-	run.main_pid = run.space.nested || lifecycle_is_forking() ? run.pid : space_host_pid(pids, MAIN_PID);
+	run.main_pid = run.space.nested || lifecycle_is_forking() || lifecycle_main_pid() != MAIN_PID
+			       ? run.pid
+			       : space_host_pid(pids, MAIN_PID);
 	if (run.space.nested && run.pid)
 		space_set_first(&run.space, run.pid);
 }
@@ -319,6 +331,7 @@ int app_start(void)
 	if (err < 0)
 		return err;
 	run.space.first = err;
+	node_mark_packaged_data();
 	app_find_pids();
 	run.state = RUN_RUNNING;
 	lifecycle_begin();
@@ -357,6 +370,8 @@ int app_signal_program(int sig, bool group)
 	pid_t pid = run.space.nested ? run.space.first : lifecycle_main_pid();
 	int instead = run.space.nested ? pid_one_replacement(run.main_pid, sig) : 0;
 
+	if (aftermath_is_running())
+		return aftermath_signal(sig);
 	if (sig == SIGKILL && lifecycle_is_forking()) /* the daemon may not be known yet */
 		pid = ROOT_PID;
 	if (instead == SIGKILL && !replaced_signal)
@@ -498,6 +513,8 @@ static bool killed_frozen(void)
 void app_ended(int status)
 {
 	json_t *event = json_pack("{ss ss}", "kind", "exited", "state", "exited");
+	const bool was_frozen = run.state == RUN_FROZEN ||
+				run.state == RUN_RESTORED; /* its files may be migrating */
 
 	/*
 	 * If the shutdown of this node killed a migrated application, report a failure to the service
@@ -515,6 +532,8 @@ void app_ended(int status)
 	run.state = killed_frozen() ? RUN_KILLED : RUN_EXITED;
 	notice_forget();
 	space_close(&run.space);
+	if (run.state == RUN_EXITED && !was_frozen)
+		node_clean_up();
 	supervisor_event(event);
 	if (run.state == RUN_EXITED)
 		app_killed_here();
@@ -587,5 +606,5 @@ void app_child_ended(struct space *s, pid_t pid, int status)
 	if (run.state == RUN_RESTORED)
 		run.migration->ended_early(status);
 	else if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN)
-		app_ended(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
+		aftermath_begin(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
 }

@@ -13,8 +13,10 @@
 #include <sys/wait.h>
 
 #include "ckpt/root/mount.h"
+#include "ckpt/root/sandbox_mounts.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -165,6 +167,15 @@ int app_image_claim(void)
 	return 0;
 }
 
+static int set_up_sandbox(char error[CKPT_ERROR_MAX])
+{
+	int err = sandbox_bind_mounts(error);
+
+	if (!err && (err = start_record_write_credentials(&run.opts)))
+		snprintf(error, CKPT_ERROR_MAX, "cannot provide the unit's credentials: %s", strerror(-err));
+	return err ?: sandbox_seal_mounts(error);
+}
+
 /* The helper stays out of the PID namespace, where it would take the PID that the program must get. */
 static int mount_in_child(int report)
 {
@@ -173,7 +184,8 @@ static int mount_in_child(int report)
 	_close_ int init = pidfd_open(run.space.init, 0);
 
 	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 && root_prepare(error) == 0 &&
-	    root_mount(error) == 0 && (!waiting || root_mount_proc(waiting, false, error) == 0))
+	    root_mount(error) == 0 && set_up_sandbox(error) == 0 &&
+	    (!waiting || root_mount_proc(waiting, false, error) == 0))
 		return 0;
 	write(report, error, strlen(error));
 	return 1;
@@ -197,7 +209,7 @@ int app_image_mount(void)
 	json_t *shown;
 	pid_t pid;
 
-	if (!run.opts.image && !app_volume.name)
+	if (!run.opts.image && !app_volume.name && !app_sandbox.n)
 		return 0;
 	if (pipe2(report, O_CLOEXEC) < 0)
 		return -errno;

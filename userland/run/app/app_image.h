@@ -19,7 +19,7 @@ int app_image_begin(void);
  */
 int app_image_claim(void);
 /*
- * Mounts the volume and the root in the application's namespaces. A restore does this in its own steps. Returns
+ * Mounts the volume, the root and the sandbox in the application's namespaces. A restore does this in its own steps. Returns
  * -ECANCELED after printing the cause.
  */
 int app_image_mount(void);

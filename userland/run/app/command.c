@@ -14,6 +14,7 @@
 
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/installed.h"
@@ -62,7 +63,7 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 	return RUN_EXIT;
 }
 
-int command_exec(const struct run_opts *o, char *const *cmd, const char *term)
+static void inherit_start(const char *term)
 {
 	sigset_t none;
 
@@ -73,7 +74,30 @@ int command_exec(const struct run_opts *o, char *const *cmd, const char *term)
 	if (term)
 		setenv("TERM", term, 1);
 	start_record_set_attributes(false);
+}
+
+int command_exec(const struct run_opts *o, char *const *cmd, const char *term)
+{
+	inherit_start(term);
+	if (sandbox_lift(app_sandbox.text) < 0) {
+		perror("cannot leave the unit's sandbox");
+		return 1;
+	}
 	return o->image ? exec_in_image(o, cmd) : exec_on_node(o, cmd);
+}
+
+/* Only ssi-init can apply the sandbox. */
+static int exec_confined(const struct run_opts *o, char *const *cmd, const char *term)
+{
+	char **argv = app_init_argv(o, cmd);
+
+	inherit_start(term);
+	app_init_pass_privileges(o);
+	if (!argv || (start_record_enter_directory(o) < 0 && chdir("/") < 0))
+		return 1;
+	execl(installed_helper("ssi-init"), *argv, INIT_COMMAND, argv[1], argv[2], argv[3], argv[4], NULL);
+	perror("ssi-init");
+	return 1;
 }
 
 /* /proc shows the PIDs of the outer namespace, which kill() does not know in a nested one. */
@@ -102,7 +126,7 @@ void command_kill_all(void)
 	} while (wait(NULL) > 0);
 }
 
-int command_run(const struct run_opts *o, char *const *cmd)
+static int run_to_end(typeof(command_exec) *exec, const struct run_opts *o, char *const *cmd)
 {
 	int status = SIGKILL;
 	sigset_t wanted;
@@ -115,7 +139,7 @@ int command_run(const struct run_opts *o, char *const *cmd)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	command = fork();
 	if (command == 0)
-		_exit(command_exec(o, cmd, NULL));
+		_exit(exec(o, cmd, NULL));
 	if (command < 0) {
 		perror("cannot start the command");
 		return 1;
@@ -124,4 +148,14 @@ int command_run(const struct run_opts *o, char *const *cmd)
 		;
 	command_kill_all();
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+int command_run(const struct run_opts *o, char *const *cmd)
+{
+	return run_to_end(command_exec, o, cmd);
+}
+
+int command_run_confined(const struct run_opts *o, char *command)
+{
+	return run_to_end(exec_confined, o, (char *[]){command, NULL});
 }

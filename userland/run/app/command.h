@@ -7,7 +7,7 @@
 
 /*
  * Executes `cmd` with the application's root, user, environment and directory, so that it cannot be used to
- * gain privileges. `term` replaces $TERM unless it is NULL. Returns an exit status after printing an error.
+ * gain privileges, but outside the sandbox of a unit. `term` replaces $TERM unless it is NULL. Returns an exit status after printing an error.
  */
 int command_exec(const struct run_opts *o, char *const *cmd, const char *term);
 /* Kills and reaps all descendants. The caller must be a subreaper. */
@@ -17,5 +17,7 @@ void command_kill_all(void);
  * process that it has started, which would otherwise become part of the application.
  */
 int command_run(const struct run_opts *o, char *const *cmd);
+/* The same for a shell command that begins with INIT_CONFINED. */
+int command_run_confined(const struct run_opts *o, char *command);
 
 #endif

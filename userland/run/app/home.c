@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/external/home_names.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
@@ -29,7 +30,7 @@
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
 #define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
 #define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
-#define EARLY	    "early"
+#define EARLY	    'e'
 #define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
 
 static void on_streams_event(struct watch *w, short revents);
@@ -53,7 +54,7 @@ static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed}
 
 /*
  * A space_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
- * new list of the home node's listeners.
+ * new list of the home node's listeners. `blob` has EARLY or a space, and then the rules of the sandbox.
  */
 static int update_names(const char *blob, const int *fds, int n)
 {
@@ -61,8 +62,9 @@ static int update_names(const char *blob, const int *fds, int n)
 
 	setsid();
 	dup2(fds[0], 2);
+	sandbox_select(blob + 1);
 	err = n > 2 ? home_names_renew(run.opts.name, fds[2], ckpt_data_real(run.opts.data))
-		    : home_names_repair(run.opts.name, blob && strcmp(blob, EARLY) == 0);
+		    : home_names_repair(run.opts.name, *blob == EARLY);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
 			run.home, strerror(-err));
@@ -89,6 +91,7 @@ static int new_list = -1;
 
 static void request_update(enum update kind)
 {
+	_free_ char *blob = NULL;
 	int done[2];
 
 	due = kind > due ? kind : due;
@@ -96,12 +99,13 @@ static void request_update(enum update kind)
 		return;
 	/* space_run() waits for a process of normal priority, which must not delay the end of the freeze. */
 	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || cgroup_is_fenced(run.space.cgroup) ||
+	    asprintf(&blob, "%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "") < 0 ||
 	    pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}
-	space_run(&run.space, update_names, due == UPDATE_EARLY ? EARLY : NULL,
-		  (const int[]){2, done[1], new_list}, new_list < 0 ? 2 : 3, SPACE_APART);
+	space_run(&run.space, update_names, blob, (const int[]){2, done[1], new_list}, new_list < 0 ? 2 : 3,
+		  SPACE_APART);
 	close(done[1]);
 	close_fd(&new_list);
 	new_list = -1;

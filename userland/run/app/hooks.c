@@ -19,16 +19,17 @@
 static struct {
 	const char *option; /* NULL if idle */
 	size_t next;
-	pid_t main_pid;
+	char variables[128];
 	hooks_done_fn *done;
 	pid_t worker;
 	int output; /* a file, because a pipe would need a reader while the command runs */
 } hooks = {.output = -1};
 
-/* A space_fn. `blob` is "MAINPID COMMAND". fds[0] receives the output, and fds[1] has the start record. */
+/* A space_fn. `blob` has a line of variables and the command. fds[0] receives the output, and fds[1] has the start record. */
 static int hook_main(const char *blob, const int *fds, int n)
 {
-	const char *command = strchr(blob, ' ') + 1;
+	const char *command = strchr(blob, '\n') + 1;
+	const bool is_confined = *command == INIT_CONFINED;
 	_free_ char *script = NULL;
 
 	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
@@ -41,9 +42,11 @@ static int hook_main(const char *blob, const int *fds, int n)
 		run.opts.groups = NULL;
 		command++;
 	}
-	if (asprintf(&script, "export MAINPID=%d; %s", atoi(blob), command) < 0)
+	if (asprintf(&script, "%.*sexport %.*s; %s", is_confined, command, (int)strcspn(blob, "\n"), blob,
+		     command + is_confined) < 0)
 		return 1;
-	return command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, NULL});
+	return is_confined ? command_run_confined(&run.opts, script)
+			   : command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, NULL});
 }
 
 static void finish(const char *failure)
@@ -70,19 +73,20 @@ static void start_next(void)
 	hooks.output = memfd_create("output", MFD_CLOEXEC);
 	hooks.worker = -ENOMEM;
 	if (record >= 0 && hooks.output >= 0 &&
-	    asprintf(&blob, "%d %s", hooks.main_pid, json_string_value(command) ?: "") >= 0)
-		hooks.worker = space_run(&run.space, hook_main, blob, (int[]){hooks.output, record}, 2,
-					 SPACE_APART | SPACE_BESIDE);
+	    asprintf(&blob, "%s\n%s", hooks.variables, json_string_value(command) ?: "") >= 0)
+		hooks.worker =
+			space_run(&run.space, hook_main, blob, (int[]){hooks.output, record}, 2,
+				  SPACE_APART | (strcmp(hooks.option, "post-stop") ? SPACE_BESIDE : 0));
 	if (hooks.worker < 0)
 		finish(strerror(-hooks.worker));
 }
 
-void hooks_run(const char *option, pid_t main_pid, hooks_done_fn *done)
+void hooks_run(const char *option, const char *variables, hooks_done_fn *done)
 {
 	hooks_cancel("the application is being stopped");
 	hooks.option = option;
 	hooks.next = 0;
-	hooks.main_pid = main_pid;
+	snprintf(hooks.variables, sizeof(hooks.variables), "%s", variables);
 	hooks.done = done;
 	start_next();
 }

@@ -11,12 +11,30 @@
 #define INIT_PRE	  INIT_PREFIX "PRE_%u"	     /* the commands of --pre, numbered from 0 */
 #define INIT_CAPABILITIES INIT_PREFIX "CAPABILITIES" /* the ambient capabilities, as a decimal mask */
 #define INIT_FORKING	  INIT_PREFIX "FORKING"	     /* the PID file of a forking daemon, or "" */
-#define INIT_REPORT	  INIT_PREFIX "REPORT" /* send INIT_STARTED right before the program is executed */
+#define INIT_REPORT	  INIT_PREFIX "REPORT"	  /* send INIT_STARTED right before the program is executed */
+#define INIT_ASKS_MAIN	  INIT_PREFIX "ASKS_MAIN" /* send INIT_WHO_IS_MAIN when the main process exits */
+#define INIT_REOPENS	  INIT_PREFIX "REOPENS"	  /* a restore adds mounts that cover the files of ssi-init */
+#define INIT_MOUNTS	  INIT_PREFIX "MOUNTS"	  /* the text of lib/kernel/sandbox.h */
+/*
+ * The rest of a unit's sandbox, as words in hexadecimal: the bounding set, the securebits, no_new_privs, MDWE, and then
+ * the seccomp filters, oldest first. The text is part of the start record.
+ */
+#define INIT_CONFINEMENT INIT_PREFIX "CONFINEMENT"
+
+/* ssi-init INIT_PROBE [WORD]... only waits; see run/unit/probe.h. */
+#define INIT_PROBE "--probe"
+/* ssi-init INIT_COMMAND UID GID GROUPS COMMAND becomes a shell that runs a command of the unit. */
+#define INIT_COMMAND "--command"
 
 /* An sd_notify line from ssi-init, followed by the PID of the main process. */
 #define INIT_STARTED "X_NETSSI_STARTED="
+/* The supervisor answers this line by queueing the signal INIT_MAIN_IS, with the PID that MAINPID= has set. */
+#define INIT_WHO_IS_MAIN "X_NETSSI_WHO_IS_MAIN=1"
+#define INIT_MAIN_IS	 SIGURG
 
 /* The first character of a command that runs as root instead of the application's user. */
 #define INIT_AS_ROOT '+'
+/* The first character of a unit's own command, which runs in the sandbox. */
+#define INIT_CONFINED '^'
 
 #endif

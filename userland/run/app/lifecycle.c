@@ -11,8 +11,10 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/run/app/aftermath.h"
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/hooks.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/history.h"
@@ -25,6 +27,7 @@
 #define TICK_MS		250
 #define RETRY_MS	100
 #define FENCED_MS	10000
+#define MAIN_IS		"MAINPID="
 #define EXTEND		"EXTEND_TIMEOUT_USEC="
 
 /* The values are stored in the images. In the stages that end with _DUE, the commands have not begun yet. */
@@ -32,12 +35,16 @@ enum stage { STAGE_UP, STAGE_STARTING, STAGE_POST_DUE, STAGE_POST, STAGE_STOP_DU
 
 static void advance(struct timer *t);
 static void on_tick(struct timer *t);
+static void finish_reload(const char *failure);
 
 static struct timer retry = {.fn = advance}, tick = {.fn = on_tick};
 static int left_ms; /* of the current timeout, while `tick` is armed */
+static int left_ms_at_exit;
 static bool stop_timed_out, is_hung;
 static enum stage stage;
-static pid_t daemon_pid; /* of a forking daemon, once it is known */
+static pid_t daemon_pid; /* of a forking daemon, once it is known, or from MAINPID= */
+static bool others_signalled;
+static enum { RELOAD_NONE, RELOAD_SIGNALLED, RELOAD_BEGUN } reload_step; /* with --type notify-reload */
 static struct supervisor_request reload_request;
 
 /* ---- Options ---- */
@@ -52,9 +59,14 @@ static int number_or(const char *option, int otherwise)
 	return has(option) ? (int)field_int(run.opts.settings, option) : otherwise;
 }
 
-static bool is_notify(void)
+static bool is_notify_reload(void)
 {
-	return field_equals(run.opts.settings, "type", "notify");
+	return field_equals(run.opts.settings, "type", "notify-reload");
+}
+
+bool lifecycle_is_notify(void)
+{
+	return field_equals(run.opts.settings, "type", "notify") || is_notify_reload();
 }
 
 bool lifecycle_is_forking(void)
@@ -64,12 +76,12 @@ bool lifecycle_is_forking(void)
 
 bool lifecycle_needs_notify(void)
 {
-	return is_notify() || lifecycle_is_forking() || has("pre") || has("post");
+	return lifecycle_is_notify() || lifecycle_is_forking() || has("pre") || has("post");
 }
 
 bool lifecycle_has_stop(void)
 {
-	return has("stop") || has("stop-signal") || has("stop-timeout");
+	return has("stop") || has("stop-signal") || has("stop-timeout") || has("kill-mode");
 }
 
 int lifecycle_stop_ms(void)
@@ -92,6 +104,14 @@ bool lifecycle_stop_timed_out(void)
 pid_t lifecycle_main_pid(void)
 {
 	return run.space.nested ? 1 : daemon_pid ?: MAIN_PID;
+}
+
+static const char *main_variable(void)
+{
+	static char text[32];
+
+	snprintf(text, sizeof(text), MAIN_IS "%d", lifecycle_main_pid());
+	return text;
 }
 
 /* ---- Start and stop ---- */
@@ -147,12 +167,30 @@ static void on_post_done(const char *failure)
 	set_timeout(-1);
 }
 
+static int stop_signal(void)
+{
+	return number_or("stop-signal", app_image_signal(SIGTERM));
+}
+
+int lifecycle_signal_others(void)
+{
+	if (others_signalled || !field_equals(run.opts.settings, "kill-mode", "control-group"))
+		return left_ms_at_exit;
+	others_signalled = true;
+	aftermath_signal(stop_signal());
+	aftermath_signal(SIGCONT);
+	return lifecycle_stop_ms();
+}
+
 /* Just after the start, ssi-init may not have created the program's process yet. */
 static void deliver_stop_signal(struct timer *t)
 {
-	if (run.state != RUN_MOVED && run.space.init > 0 &&
-	    app_signal_program(number_or("stop-signal", app_image_signal(SIGTERM)), false) == -ESRCH)
+	if (run.state == RUN_MOVED || run.space.init <= 0 || aftermath_is_running())
+		return;
+	if (app_signal_program(stop_signal(), false) == -ESRCH)
 		loop_timer(t, RETRY_MS);
+	else
+		lifecycle_signal_others();
 }
 
 static void send_stop_signal(const char *failure)
@@ -161,6 +199,8 @@ static void send_stop_signal(const char *failure)
 
 	if (failure && run.state == RUN_RUNNING && run.space.init > 0)
 		run_say("warning: %s", failure);
+	if (aftermath_is_running())
+		return;
 	set_timeout(lifecycle_stop_ms());
 	deliver_stop_signal(&delivery);
 }
@@ -173,12 +213,19 @@ static void advance(struct timer *t)
 		loop_timer(&retry, RETRY_MS);
 	} else if (stage == STAGE_POST_DUE) {
 		stage = STAGE_POST;
-		hooks_run("post", lifecycle_main_pid(), on_post_done);
+		hooks_run("post", main_variable(), on_post_done);
 	} else {
 		stage = STAGE_STOPPING;
 		set_timeout(lifecycle_stop_ms());
-		hooks_run("stop", lifecycle_main_pid(), send_stop_signal);
+		hooks_run("stop", main_variable(), send_stop_signal);
 	}
+}
+
+void lifecycle_report_timeout(void)
+{
+	run_say("warning: %s has not exited within its stop timeout, and is killed; raise --stop-timeout",
+		run.opts.name);
+	stop_timed_out = true;
 }
 
 static void on_timeout(void)
@@ -186,11 +233,10 @@ static void on_timeout(void)
 	if (stage == STAGE_STOPPING && hooks_running()) {
 		hooks_cancel("the command of --stop did not finish within --stop-timeout");
 	} else if (stage == STAGE_STOPPING) {
-		run_say("warning: %s has not exited within its stop timeout, and is killed; raise "
-			"--stop-timeout",
-			run.opts.name);
-		stop_timed_out = true;
+		lifecycle_report_timeout();
 		app_signal_program(SIGKILL, false);
+	} else if (reload_step) {
+		finish_reload("it did not report the reload within --start-timeout");
 	} else if (stage == STAGE_UP) {
 		hooks_cancel("its command did not finish within --start-timeout");
 	} else if (lifecycle_is_starting()) {
@@ -251,6 +297,8 @@ void lifecycle_stop(void)
 	if (stage == STAGE_STOP_DUE || stage == STAGE_STOPPING)
 		return;
 	lifecycle_expect_exit();
+	if (reload_step)
+		finish_reload("the application is being stopped");
 	if (stage != STAGE_STARTING && has("stop")) {
 		enter_stage(STAGE_STOP_DUE);
 		return;
@@ -273,25 +321,52 @@ static void extend_timeout(long long us)
 		set_timeout(us / 1000 < INT_MAX ? (int)(us / 1000) : INT_MAX);
 }
 
+static void take_main_pid(pid_t pid)
+{
+	_free_ pid_t *pids = space_pids(&run.space);
+
+	if (pid <= ROOT_PID || pid == lifecycle_main_pid() || !space_host_pid(pids, pid))
+		return;
+	daemon_pid = pid;
+	app_set_pids(pids);
+}
+
+static void handle_program_line(const char *line)
+{
+	if (!strncmp(line, MAIN_IS, strlen(MAIN_IS)) && !run.space.nested)
+		take_main_pid(atoi(line + strlen(MAIN_IS)));
+	else if (!strcmp(line, INIT_WHO_IS_MAIN) && run.state == RUN_RUNNING && run.pid > 0)
+		sigqueue(run.pid, INIT_MAIN_IS, (union sigval){.sival_int = daemon_pid});
+	else if (!strncmp(line, EXTEND, strlen(EXTEND)))
+		extend_timeout(atoll(line + strlen(EXTEND)));
+	else if (!strcmp(line, "RELOADING=1") && reload_step)
+		reload_step = RELOAD_BEGUN;
+	else if (!strcmp(line, "READY=1") && reload_step == RELOAD_BEGUN)
+		finish_reload(NULL);
+}
+
 void lifecycle_notified(const char *line)
 {
 	bool from_init = !strncmp(line, INIT_STARTED, strlen(INIT_STARTED));
 
 	if (from_init && lifecycle_is_forking() && atoi(line + strlen(INIT_STARTED)) > ROOT_PID)
 		daemon_pid = atoi(line + strlen(INIT_STARTED));
-	if (!strncmp(line, EXTEND, strlen(EXTEND)) && is_notify())
-		extend_timeout(atoll(line + strlen(EXTEND)));
-	if (stage == STAGE_STARTING && (is_notify() ? !strcmp(line, "READY=1") : from_init))
+	if (lifecycle_is_notify())
+		handle_program_line(line);
+	if (stage == STAGE_STARTING && (lifecycle_is_notify() ? !strcmp(line, "READY=1") : from_init))
 		enter_stage(STAGE_POST_DUE);
 }
 
 int lifecycle_ended(int status)
 {
 	bool unready = stage == STAGE_STARTING && !status && run.state == RUN_RUNNING &&
-		       (is_notify() || lifecycle_is_forking());
+		       (lifecycle_is_notify() || lifecycle_is_forking());
 
 	stage = STAGE_STOPPING;
+	left_ms_at_exit = left_ms;
 	set_timeout(-1);
+	if (reload_step)
+		finish_reload("the application has exited");
 	if (hooks_running() && strcmp(hooks_running(), "stop"))
 		hooks_cancel("the application has exited");
 	if (unready)
@@ -316,8 +391,9 @@ static bool handles_hangup(void)
 	return (caught | blocked) >> (SIGHUP - 1) & 1;
 }
 
-static void on_reload_done(const char *failure)
+static void finish_reload(const char *failure)
 {
+	reload_step = RELOAD_NONE;
 	if (stage == STAGE_UP)
 		set_timeout(-1);
 	if (failure) {
@@ -325,25 +401,38 @@ static void on_reload_done(const char *failure)
 				 failure);
 		return;
 	}
-	if (has("reload-signal") || !has("reload"))
-		app_signal_program(number_or("reload-signal", SIGHUP), false);
 	history_note("reloaded");
 	supervisor_ok(reload_request, NULL);
 }
 
+static void on_reload_done(const char *failure)
+{
+	if (!failure && (has("reload-signal") || !has("reload") || is_notify_reload()))
+		app_signal_program(number_or("reload-signal", SIGHUP), false);
+	if (!failure && is_notify_reload())
+		reload_step = RELOAD_SIGNALLED;
+	else
+		finish_reload(failure);
+}
+
 void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 {
-	if (stage != STAGE_UP || !is_available() || hooks_running()) {
+	if (stage != STAGE_UP || !is_available() || hooks_running() || reload_step) {
 		supervisor_error(rq, "try again",
 				 "%s is being started, stopped, reloaded or migrated, or is frozen",
 				 run.opts.name);
-	} else if (!has("reload") && !has("reload-signal") && !handles_hangup()) {
+	} else if (has(SETTING_UNIT) && !has("reload") && !has("reload-signal")) {
+		supervisor_error(
+			rq,
+			"use `netctl service restart`, or add the service with --reload or --reload-signal",
+			"the unit of %s has no ExecReload=", run.opts.name);
+	} else if (!has("reload") && !has("reload-signal") && !is_notify_reload() && !handles_hangup()) {
 		supervisor_error(rq, "restart it instead, or give it --reload or --reload-signal",
 				 "%s has no reload command and does not handle SIGHUP", run.opts.name);
 	} else {
 		reload_request = rq;
 		set_timeout(lifecycle_start_ms());
-		hooks_run("reload", lifecycle_main_pid(), on_reload_done);
+		hooks_run("reload", main_variable(), on_reload_done);
 	}
 }
 
@@ -351,12 +440,19 @@ void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 
 bool lifecycle_refuses(struct supervisor_request rq, const char *op)
 {
+	const bool freezes = !strcmp(op, "round") || !strcmp(op, "ready") || !strcmp(op, "still") ||
+			     !strcmp(op, "dump");
 	char text[96];
 
-	if (!hooks_running() ||
-	    (strcmp(op, "round") && strcmp(op, "ready") && strcmp(op, "still") && strcmp(op, "dump")))
+	if (aftermath_is_running() &&
+	    (freezes || !strcmp(op, "check") || !strcmp(op, "memory-track") || !strcmp(op, "pause")))
+		strcpy(text, "the application is exiting");
+	else if (freezes && hooks_running())
+		snprintf(text, sizeof(text), "the command of --%s is running", hooks_running());
+	else if (freezes && reload_step)
+		strcpy(text, "the application is reloading");
+	else
 		return false;
-	snprintf(text, sizeof(text), "the command of --%s is running", hooks_running());
 	supervisor_refuse(rq, SUPERVISOR_CALLED, "try again when it has finished", text);
 	return true;
 }
@@ -387,6 +483,8 @@ void lifecycle_import(const char *dir, bool from_checkpoint)
 	saved = field_int(state, "stage");
 	daemon_pid = (pid_t)field_int(state, "daemon");
 	json_decref(state);
+	if (daemon_pid)
+		app_find_pids();
 	history_note(from_checkpoint ? "restored on %s" : "migrated to %s", run.here);
 	enter_stage(saved < 0 || saved > (from_checkpoint ? STAGE_POST_DUE : STAGE_STOPPING)
 			    ? STAGE_UP

@@ -15,6 +15,7 @@
 #include "userland/run/app/control.h"
 
 bool lifecycle_is_forking(void);
+bool lifecycle_is_notify(void);
 /* Returns true if the start is reported through $NOTIFY_SOCKET. */
 bool lifecycle_needs_notify(void);
 /* Returns true if an option says how to stop the application. */
@@ -38,6 +39,13 @@ void lifecycle_notified(const char *line);
 void lifecycle_stop(void);
 /* The same, but with the short default timeout also for a service. */
 void lifecycle_stop_hung(void);
+/*
+ * With --kill-mode control-group, sends the stop signal to the other processes, once. After the exit of the main process,
+ * returns the time that remains for them.
+ */
+int lifecycle_signal_others(void);
+/* Tells the user and netd that processes are killed at the end of the stop timeout. */
+void lifecycle_report_timeout(void);
 /* From now on, kills the application if it is fenced while the machine shuts down. */
 void lifecycle_expect_exit(void);
 /* Call when the application has exited. Returns the wait status to report. */

@@ -89,6 +89,8 @@ void run_report(void);
 /* app.c */
 /* Returns the arguments with which ssi-init runs `cmd` as the application's user, or NULL. */
 char **app_init_argv(const struct run_opts *o, char *const *cmd);
+/* Sets the variables that give ssi-init the capabilities and the sandbox. */
+void app_init_pass_privileges(const struct run_opts *o);
 int app_prepare(void); /* creates namespaces and cgroup; returns 0, or -errno after printing an error */
 int app_start(void);
 /*

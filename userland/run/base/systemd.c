@@ -93,3 +93,13 @@ int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error)
 		r = sd_bus_message_read(reply, "o", &job.path);
 	return r < 0 ? r : job_wait(bus, &job);
 }
+
+int manager_run_unit_job(sd_bus *bus, const char *method, const char *unit, const char *mode)
+{
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
+	int r = sd_bus_message_new_method_call(bus, &call, MANAGER, MANAGER_PATH, MANAGER_IFACE, method);
+
+	if (r >= 0)
+		r = sd_bus_message_append(call, "ss", unit, mode);
+	return r < 0 ? r : manager_run_job(bus, call, NULL);
+}

@@ -14,6 +14,8 @@
 int manager_open(sd_bus **out);
 /* Makes a call that returns a job, and waits until the job has finished. Returns 0 or -errno. */
 int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error);
+/* The same for a method such as "StartUnit". The result of the job is not reported. */
+int manager_run_unit_job(sd_bus *bus, const char *method, const char *unit, const char *mode);
 /*
  * Returns true if the machine is shutting down, and false if it is not or the state is unknown. May block
  * for several seconds.

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -13,147 +12,269 @@
 
 #include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/installed.h"
+#include "userland/lib/util/write_all.h"
 #include "userland/run/base/paths.h"
 #include "userland/run/base/systemd.h"
 
-static const char drop_in[] = "# A netssi service runs this program; see `netctl services`.\n"
-			      "# `netctl service del` removes this file.\n"
-			      "[Unit]\n"
-			      "ConditionPathExists=!/\n";
+#define HEADER                                                                                               \
+	"# A netssi service runs this program; see `netctl services`.\n# `netctl service del` removes this " \
+	"file.\n"
+#define CONDITION HEADER "[Unit]\nConditionPathExists=!/\n"
+/* The empty settings could fail, or would remove the service's files when the proxy stops. */
+#define PROXY                                                                                                \
+	HEADER "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\n" \
+	       "RestartForceExitStatus=\nExitType=main\nWatchdogSec=0\nTimeoutStartSec=infinity\nPIDFile="   \
+	       "\nWorkingDirectory=\n"                                                                       \
+	       "EnvironmentFile=\nLoadCredential=\nLoadCredentialEncrypted=\nRuntimeDirectory="              \
+	       "\nStateDirectory=\nRemoveIPC=no\n"                                                           \
+	       "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecReload=\nExecStop="           \
+	       "\nExecStopPost=\n"                                                                           \
+	       "ExecStart=+" UNIT_PROXY_PROGRAM "\n"
+#define ACTION(setting, action) setting "=+\"%1$s\" " UNIT_ACTION_OPTION " " action " %%n\n"
+#define TEXT_MAX		(4 * PATH_MAX)
+
+/* Debian's init scripts read these files. Actions such as `nginx rotate` use the PID file, so they run in the service. */
+#define INIT_HOOK "/lib/lsb/init-functions.d/30-netssi"
+#define INIT_HOOK_TEXT                                                                    \
+	"# netssi writes this file while a service runs a packaged unit.\n"               \
+	"case ${1-} in rotate | reopen | reopen-logs)\n"                                  \
+	"\t[ ! -e \"" UNIT_DIR "${0##*/}.service.d/" UNIT_BLOCK_FILE                      \
+	"\" ] || [ \"$(cat /proc/1/comm)\" != systemd ] ||\n"                             \
+	"\t\texec \"%s\" " UNIT_ACTION_OPTION " \"$1\" \"${0##*/}.service\" </dev/null\n" \
+	"esac\n"
 
 /* This file exists from before a drop-in changes until systemd has loaded the change. */
 #define RELOAD_DUE RUN_DIR "/units.reload"
 
-static int mark_reload_due(void)
+/* Dependents are not stopped, and requirements are not started. */
+#define ALONE "ignore-dependencies"
+
+static struct unit_path make_path(const char *before, const char *unit, const char *after)
 {
-	return mknod(RELOAD_DUE, S_IFREG | 0600, 0) < 0 && errno != EEXIST ? -errno : 0;
+	struct unit_path path;
+
+	snprintf(path.text, sizeof(path.text), "%.400s%.255s%.64s", before, unit, after);
+	return path;
 }
 
-/* The lock keeps one process from relying on a drop-in that another has written but systemd has not loaded. */
-static int lock_drop_ins(void)
+struct unit_path unit_stop_mark(const char *unit)
 {
-	_close_ int fd = open(RUN_DIR "/units.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return make_path(RUN_DIR "/unit.", unit, ".stopped");
+}
+
+static int lock_file(const char *path)
+{
+	_close_ int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
 	return fd < 0 || flock(fd, LOCK_EX) < 0 ? -errno : take_fd(fd);
 }
 
-/* The file must survive a power failure, because the unit starts before netd. */
-static int write_drop_in(const char *unit)
-{
-	char dir[PATH_MAX], path[PATH_MAX + sizeof(UNIT_BLOCK_FILE)];
-	_close_ int fd = -1;
-	struct stat st;
+/* ---- the state of a unit ---- */
 
-	snprintf(dir, sizeof(dir), UNIT_DIR "%s.d", unit);
-	snprintf(path, sizeof(path), "%s/" UNIT_BLOCK_FILE, dir);
-	if (stat(path, &st) == 0 && st.st_size == sizeof(drop_in) - 1)
-		return 0;
-	if (mark_reload_due() < 0)
-		return -errno;
-	mkdir(dir, 0755);
-	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-	if (fd < 0)
-		return -errno;
-	if (write(fd, drop_in, sizeof(drop_in) - 1) != sizeof(drop_in) - 1)
-		return -ENOSPC;
-	return fsync(fd) < 0 ? -errno : 0;
+static bool has_state(sd_bus *bus, const char *unit, const char *wanted)
+{
+	_free_ char *path = NULL, *state = NULL;
+
+	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
+	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "ActiveState", NULL, &state) >=
+		       0 &&
+	       !strcmp(state, wanted);
 }
 
-static bool is_listed(const char *dir, char *const *units)
+static bool can_reload(sd_bus *bus, const char *unit)
 {
-	size_t len = strlen(dir) - strlen(UNIT_DIR ".d");
+	_free_ char *path = NULL;
+	int can = 0;
 
-	for (; *units; units++)
-		if (strlen(*units) == len && !strncmp(dir + strlen(UNIT_DIR), *units, len))
-			return true;
-	return false;
+	if (sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0)
+		sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", "CanReload", NULL, 'b',
+					    &can);
+	return can;
 }
 
-static void remove_drop_ins_except(char *const *units)
+json_t *unit_active_dependents(sd_bus *bus, const char *unit)
 {
-	_cleanup_(globfree) glob_t found = {0};
+	static const char *const properties[] = {"RequiredBy", "BoundBy"};
+	json_t *active = json_array();
+	_free_ char *path = NULL;
 
-	glob(UNIT_BLOCK_FILES, 0, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		const char *path = found.gl_pathv[i];
-		_free_ char *dir = strndup(path, (size_t)(strrchr(path, '/') - path));
+	for (size_t i = 0; i < 2 && (path || sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0);
+	     i++) {
+		_free_ char **names = NULL;
 
-		if (!dir || is_listed(dir, units) || mark_reload_due() < 0)
-			continue;
-		unlink(path);
-		rmdir(dir);
+		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", properties[i], NULL, &names);
+		for (char **name = names; name && *name; free(*name++))
+			if (strstr(*name, ".service") && has_state(bus, *name, "active"))
+				json_array_append_new(active, json_string(*name));
 	}
+	return active;
 }
 
-static int reload(void)
+/* systemd reports the end of the job before it removes the runtime directories, but replies only afterwards. */
+static int stop_unit(sd_bus *bus, const char *unit)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
-	int r = manager_open(&bus);
+	int r = has_state(bus, unit, "inactive") ? 0 : manager_run_unit_job(bus, "StopUnit", unit, ALONE);
 
-	return r < 0 ? r
-		     : sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL,
-					  NULL);
-}
-
-static int update_drop_ins(char *const *units, bool only)
-{
-	_close_ int lock = lock_drop_ins();
-	int err = 0, r;
-
-	if (lock < 0)
-		return lock;
-	if (only)
-		remove_drop_ins_except(units);
-	for (; *units; units++)
-		err = write_drop_in(*units) ?: err;
-	if (access(RELOAD_DUE, F_OK) < 0)
-		return err;
-	r = reload();
-	if (r < 0)
-		return r;
-	unlink(RELOAD_DUE);
-	return err;
-}
-
-static int stop(const char *unit)
-{
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
-	_cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
-	int r = manager_open(&bus);
-
-	if (r >= 0)
-		r = sd_bus_message_new_method_call(bus, &call, MANAGER, MANAGER_PATH, MANAGER_IFACE,
-						   "StopUnit");
-	if (r >= 0)
-		r = sd_bus_message_append(call, "ss", unit, "replace");
-	if (r >= 0)
-		r = manager_run_job(bus, call, &error);
-	/* systemd reports the end of the job before it removes the runtime directories, but replies only afterwards. */
 	if (r >= 0)
 		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping", NULL,
 				       NULL, NULL);
-	return r >= 0 || sd_bus_error_has_name(&error, MANAGER ".NoSuchUnit") ? 0 : r;
+	return r >= 0 || r == -ENOENT ? 0 : r;
 }
 
-static int block(char *const *units, bool only)
-{
-	int err;
+/* ---- drop-ins ---- */
 
-	if (sd_booted() <= 0)
-		return 0;
-	err = update_drop_ins(units, only);
-	for (; *units; units++)
-		err = stop(*units) ?: err;
+static void read_drop_in(const char *unit, char text[TEXT_MAX])
+{
+	_close_ int fd = open(make_path(UNIT_DIR, unit, ".d/" UNIT_BLOCK_FILE).text, O_RDONLY | O_CLOEXEC);
+	const ssize_t n = read(fd, text, TEXT_MAX - 1);
+
+	text[n > 0 ? n : 0] = '\0';
+}
+
+/* The file must survive a power failure, because the unit starts before netd. */
+static int write_file(const char *path, const char *text)
+{
+	const struct unit_path next = make_path("", path, "~");
+	_close_ int fd = open(next.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+	const int err = fd < 0 ? -errno : write_all(fd, text, strlen(text)) ?: fsync(fd) < 0 || rename(next.text, path) < 0 ? -errno : 0;
+
+	unlink(next.text);
+	return err ?: fsync(fd) < 0 ? -errno : 0;
+}
+
+static int change_drop_in(const char *unit, const char *text)
+{
+	const struct unit_path dir = make_path(UNIT_DIR, unit, ".d"),
+			       path = make_path(dir.text, "/", UNIT_BLOCK_FILE);
+
+	if (mknod(RELOAD_DUE, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
+		return -errno;
+	if (text) {
+		mkdir(dir.text, 0755);
+		return write_file(path.text, text);
+	}
+	unlink(path.text);
+	rmdir(dir.text);
+	return 0;
+}
+
+/* Removes the drop-in if `text` is NULL. The lock keeps a process from relying on a change that systemd has not loaded. */
+static int set_drop_in(sd_bus *bus, const char *unit, const char *text)
+{
+	_close_ int lock = lock_file(RUN_DIR "/units.lock");
+	char old[TEXT_MAX];
+	int r;
+
+	read_drop_in(unit, old);
+	r = lock < 0 ? lock : text && !strcmp(old, text) ? 0 : change_drop_in(unit, text);
+	if (r < 0 || access(RELOAD_DUE, F_OK) < 0)
+		return r;
+	r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL, NULL);
+	return r < 0 ? r : unlink(RELOAD_DUE);
+}
+
+/* ---- blocking ---- */
+
+static int write_proxy(sd_bus *bus, const char *unit)
+{
+	char text[TEXT_MAX];
+
+	snprintf(text, sizeof(text),
+		 can_reload(bus, unit) ? PROXY ACTION("ExecStartPre", "start") ACTION("ExecStop", "stop")
+						 ACTION("ExecReload", "reload")
+				       : PROXY ACTION("ExecStartPre", "start") ACTION("ExecStop", "stop"),
+		 installed_helper("ssi-run"));
+	return set_drop_in(bus, unit, text);
+}
+
+/* systemd stops the units with BindsTo= in any job mode, so they are started again. */
+static int block_unit(sd_bus *bus, const char *unit)
+{
+	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
+	json_auto_t *dependents = NULL;
+	char old[TEXT_MAX];
+	int err = lock < 0 ? lock : 0;
+
+	read_drop_in(unit, old);
+	if (!err && !strstr(old, UNIT_ACTION_OPTION)) {
+		dependents = unit_active_dependents(bus, unit);
+		err = set_drop_in(bus, unit, CONDITION) ?: stop_unit(bus, unit);
+		unlink(unit_stop_mark(unit).text);
+	}
+	err = err ?: write_proxy(bus, unit);
+	if (err || has_state(bus, unit, "active") || access(unit_stop_mark(unit).text, F_OK) == 0)
+		return err;
+	if (!manager_stops()) /* the result does not matter, because the service works without the proxy */
+		manager_run_unit_job(bus, "StartUnit", unit, ALONE);
+	for (size_t i = 0; i < json_array_size(dependents); i++)
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL, "ss",
+				   json_string_value(json_array_get(dependents, i)), "fail");
+	return 0;
+}
+
+static int unblock_unit(sd_bus *bus, const char *unit)
+{
+	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
+	const int err = stop_unit(bus, unit);
+
+	unlink(unit_stop_mark(unit).text);
+	return err ?: set_drop_in(bus, unit, NULL);
+}
+
+static bool is_listed(const char *unit, char *const *units)
+{
+	while (*units && strcmp(*units, unit))
+		units++;
+	return *units;
+}
+
+static int unblock_others(sd_bus *bus, char *const *units)
+{
+	_cleanup_(globfree) glob_t found = {0};
+	int err = 0;
+
+	glob(UNIT_BLOCK_FILES, 0, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		char *unit = found.gl_pathv[i] + strlen(UNIT_DIR);
+
+		*strrchr(unit, '/') = '\0';
+		*strrchr(unit, '.') = '\0';
+		err = (is_listed(unit, units) ? 0 : unblock_unit(bus, unit)) ?: err;
+	}
 	return err;
+}
+
+/* The hook is missing on other distributions, and where /usr is read-only. */
+static void update_init_hook(bool is_needed)
+{
+	char text[TEXT_MAX];
+
+	snprintf(text, sizeof(text), INIT_HOOK_TEXT, installed_helper("ssi-run"));
+	if (is_needed)
+		write_file(INIT_HOOK, text);
+	else
+		unlink(INIT_HOOK);
 }
 
 int unit_block(const char *unit)
 {
-	return block((char *[]){(char *)unit, NULL}, false);
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	const int r = sd_booted() > 0 ? manager_open(&bus) : 0;
+
+	return r < 0 || !bus ? r : block_unit(bus, unit);
 }
 
 int unit_block_only(char *const *units)
 {
-	return block(units, true);
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	int err = sd_booted() > 0 ? manager_open(&bus) : 0;
+
+	if (err < 0 || !bus)
+		return err;
+	update_init_hook(*units);
+	err = unblock_others(bus, units);
+	for (; *units; units++)
+		err = block_unit(bus, *units) ?: err;
+	return err;
 }

@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/open_sockets.h"
@@ -102,9 +103,12 @@ static void begin(struct worker *w, int fd, pid_t pid)
 int worker_inside(struct worker *w, struct space *s, space_fn *above, space_fn *fn, json_t *order,
 		  const int *fds, int n)
 {
-	_free_ char *text = json_dumps(order, JSON_COMPACT);
+	_free_ char *text = NULL;
 	int all[SPACE_FDS], p[2], pid;
 
+	json_object_set_new(order, "sandbox",
+			    json_string(app_sandbox.text)); /* PID 1 may be older than the rules */
+	text = json_dumps(order, JSON_COMPACT);
 	json_decref(order);
 	if (!text || n + 1 > SPACE_FDS)
 		return -EINVAL;

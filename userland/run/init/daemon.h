@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Follows the main process of a forking daemon (--type forking). */
+/* Follows the main process of a forking daemon (--type forking), or the one that MAINPID= names. */
 #ifndef SSI_INIT_DAEMON_H
 #define SSI_INIT_DAEMON_H
 

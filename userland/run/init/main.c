@@ -34,6 +34,7 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
+#include "userland/run/app/init_protocol.h"
 #include "userland/run/init/daemon.h"
 #include "userland/run/init/prepare.h"
 
@@ -254,6 +255,17 @@ static void release_stdio_and_cwd(void)
 		_exit(125);
 }
 
+/* CRIU cannot dump a file whose mount is covered. The children and the pending signals survive execv(). */
+static void reopen_own_files(char **argv)
+{
+	char self[PATH_MAX] = "";
+
+	unsetenv(INIT_REOPENS);
+	if (readlink("/proc/self/exe", self, sizeof(self) - 1) > 0)
+		execv(self, argv);
+	release_stdio_and_cwd();
+}
+
 int main(int argc, char **argv)
 {
 	const struct timespec pid_file_poll = {.tv_nsec = 20000000};
@@ -262,6 +274,10 @@ int main(int argc, char **argv)
 	pid_t cmd;
 	int sig;
 
+	while (argc > 1 && strcmp(argv[1], INIT_PROBE) == 0)
+		pause();
+	if (argc == 6 && strcmp(argv[1], INIT_COMMAND) == 0)
+		prepare_exec_command(argv[2], argv[3], argv[4], argv[5]);
 	if (argc < 5 && !joins) {
 		fprintf(stderr, "ssi-init is an internal helper; use ssi-run\n");
 		return 125;
@@ -285,6 +301,8 @@ int main(int argc, char **argv)
 			reap(&cmd, &joins);
 		else if (sig > 0 && cmd)
 			kill(cmd, sig);
+		if (!joins && getenv(INIT_REOPENS))
+			reopen_own_files(argv);
 		if (!cmd)
 			cmd = daemon_find();
 	}

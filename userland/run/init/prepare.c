@@ -3,43 +3,36 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <linux/capability.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/run/app/init_protocol.h"
+#include "userland/run/init/confine.h"
 #include "userland/run/init/daemon.h"
 
 #define MAX_GROUPS 1024
+#define SHELL	   "/bin/sh"
 
 struct user {
 	const char *uid, *gid; /* "-" keeps the current user */
 	char *groups;
 	unsigned long long capabilities;
+	const char *confinement, *mounts; /* NULL without a sandbox */
 };
 
-/* Ambient capabilities survive execve(), and must be permitted and inheritable. */
-static int keep_capabilities(unsigned long long mask)
+static void __attribute__((noreturn)) fail_step(const char *what)
 {
-	struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
-	const __u32 low = (__u32)mask, high = (__u32)(mask >> 32);
-	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {{low, low, low}, {high, high, high}};
-
-	if (syscall(SYS_capset, &head, sets) < 0)
-		return -1;
-	for (int cap = 0; cap < 64; cap++)
-		if (mask >> cap & 1 && prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, cap, 0, 0) < 0)
-			return -1;
-	return 0;
+	fprintf(stderr, "ssi-run: error: cannot %s: %s\n", what, strerror(errno));
+	_exit(125);
 }
 
-static void become_user(const struct user *u)
+static void become_user(const struct user *u, const char *confinement)
 {
 	static gid_t list[MAX_GROUPS];
 	char *part, *rest = u->groups;
@@ -49,15 +42,51 @@ static void become_user(const struct user *u)
 		return;
 	while ((part = strsep(&rest, ",")) && n < MAX_GROUPS)
 		list[n++] = (gid_t)strtoul(part, NULL, 10);
-	if (u->capabilities)
+	if (u->capabilities || confinement)
 		prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0);
 	if (setgroups(n, list) == 0 && setgid((gid_t)strtoul(u->gid, NULL, 10)) == 0 &&
-	    setuid((uid_t)strtoul(u->uid, NULL, 10)) == 0 &&
-	    (!u->capabilities || keep_capabilities(u->capabilities) == 0))
+	    setuid((uid_t)strtoul(u->uid, NULL, 10)) == 0)
 		return;
-	fprintf(stderr, "ssi-run: error: cannot switch to UID %s%s: %s\n", u->uid,
-		u->capabilities ? " with these capabilities" : "", strerror(errno));
+	fprintf(stderr, "ssi-run: error: cannot switch to UID %s: %s\n", u->uid, strerror(errno));
 	_exit(125);
+}
+
+static void confine(const struct user *u, const char *confinement)
+{
+	if ((confinement || (u->capabilities && strcmp(u->uid, "-"))) &&
+	    confine_process(confinement, u->capabilities) < 0)
+		fail_step(confinement ? "apply the unit's sandbox" : "keep these capabilities");
+}
+
+/* NoExecPaths= may forbid the shell, and must go on doing so. This process gets a mount of its own for it. */
+static const char *allowed_shell(void)
+{
+	struct mount_attr attr = {.attr_clr = MOUNT_ATTR_NOEXEC};
+	static char path[32];
+	int shell;
+
+	if (access(SHELL, X_OK) == 0)
+		return SHELL;
+	shell = open_tree(AT_FDCWD, SHELL, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", shell);
+	return mount_setattr(shell, "", AT_EMPTY_PATH, &attr, sizeof(attr)) == 0 ? path : SHELL;
+}
+
+static void __attribute__((noreturn)) exec_shell(const char *command, const struct user *u)
+{
+	const bool as_root = *command == INIT_AS_ROOT, is_confined = *command == INIT_CONFINED;
+	const char *shell = is_confined ? allowed_shell() : SHELL,
+		   *confinement = is_confined ? u->confinement : NULL;
+
+	if (!is_confined && sandbox_lift(u->mounts) < 0)
+		fail_step("leave the unit's sandbox");
+	if (!as_root) {
+		become_user(u, confinement);
+		confine(u, confinement);
+	}
+	execl(shell, "sh", "-c", command + (as_root || is_confined), NULL);
+	perror(SHELL);
+	_exit(127);
 }
 
 static void run_command(const char *command, const struct user *u)
@@ -65,19 +94,15 @@ static void run_command(const char *command, const struct user *u)
 	int status = 125 << 8;
 	pid_t pid = fork();
 
-	if (pid == 0) {
-		if (*command != INIT_AS_ROOT)
-			become_user(u);
-		execl("/bin/sh", "sh", "-c", command + (*command == INIT_AS_ROOT), NULL);
-		perror("/bin/sh");
-		_exit(127);
-	}
+	if (pid == 0)
+		exec_shell(command, u);
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (status == 0)
 		return;
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-	fprintf(stderr, "ssi-run: error: the command of --pre exited with status %d: %s\n", status, command);
+	fprintf(stderr, "ssi-run: error: the command of --pre exited with status %d: %s\n", status,
+		command + (*command == INIT_CONFINED));
 	_exit(status);
 }
 
@@ -110,14 +135,33 @@ static void run_commands(const struct user *u)
 	free(commands);
 }
 
+static struct user take_user(const char *uid, const char *gid, char *groups)
+{
+	return (struct user){uid,
+			     gid,
+			     groups,
+			     strtoull(take_variable(INIT_CAPABILITIES) ?: "0", NULL, 10),
+			     take_variable(INIT_CONFINEMENT),
+			     take_variable(INIT_MOUNTS)};
+}
+
 void prepare_program(const char *uid, const char *gid, char *groups)
 {
-	const struct user u = {uid, gid, groups, strtoull(take_variable(INIT_CAPABILITIES) ?: "0", NULL, 10)};
+	const struct user u = take_user(uid, gid, groups);
 	bool report = take_variable(INIT_REPORT);
 
 	unsetenv(INIT_FORKING);
+	unsetenv(INIT_ASKS_MAIN);
 	run_commands(&u);
-	become_user(&u);
+	become_user(&u, u.confinement);
 	if (report)
 		daemon_report(getpid());
+	confine(&u, u.confinement);
+}
+
+void prepare_exec_command(const char *uid, const char *gid, char *groups, const char *command)
+{
+	const struct user u = take_user(uid, gid, groups);
+
+	exec_shell(command, &u);
 }

@@ -5,5 +5,8 @@
 
 /* Runs the commands of --pre and switches to the user. Exits after printing an error if a step fails. */
 void prepare_program(const char *uid, const char *gid, char *groups);
+/* Executes a shell that runs the command as one of --pre would be run. */
+void __attribute__((noreturn)) prepare_exec_command(const char *uid, const char *gid, char *groups,
+						    const char *command);
 
 #endif

@@ -16,11 +16,15 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/files/handover.h"
 #include "ckpt/job.h"
+#include "ckpt/root/sandbox_mounts.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/util/installed.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/migrate/migrate_int.h"
 
 static struct jsonline supervisor_conn = {.fd = -1}; /* connection to the supervisor */
@@ -47,6 +51,8 @@ static int await_any_reply(struct ckpt_job *j)
 		return -ECANCELED;
 	if (json_object_get(line, "rounds")) /* a restore can start before pre-copy */
 		j->rounds = (unsigned int)field_int(line, "rounds");
+	if (json_object_get(line, "sandbox"))
+		sandbox_select(field_string(line, "sandbox"));
 	json_decref(line);
 	return 0;
 }
@@ -170,15 +176,48 @@ static void report_result(const struct ckpt_job *j, int err)
 		send_field("done", json_boolean(err == 0));
 }
 
+/* A checkpoint can be in any directory, so the worker and CRIU reach it through an fd. The worker never frees either. */
+static const char *path_past_sandbox(const char *dir)
+{
+	char *path;
+	int fd;
+
+	if (!dir || !field_true(run.opts.settings, SETTING_SANDBOX) || (fd = sandbox_open_outside(dir)) < 0)
+		return dir;
+	return asprintf(&path, "/proc/%d/fd/%d/.", getpid(), fd) < 0 ? dir : path;
+}
+
+/* The large images of a checkpoint are symlinks into its directory, which the sandbox is about to hide or replace. */
+static void relink_past_sandbox(int dir, json_t *opened)
+{
+	dir_each(e, fdopendir(dir)) {
+		char to[PATH_MAX] = "", *name, link[PATH_MAX + 64];
+
+		if (readlinkat(e.dir, e.name, to, sizeof(to) - 1) < 0)
+			relink_past_sandbox(openat(e.dir, e.name,
+						   O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC),
+					    opened);
+		if (*to != '/' || !strncmp(to, "/proc/", strlen("/proc/")))
+			continue;
+		*(name = strrchr(to, '/')) = '\0';
+		if (!json_object_get(opened, to))
+			json_object_set_new_nocheck(opened, to, json_string_nocheck(path_past_sandbox(to)));
+		snprintf(link, sizeof(link), "%s/%s", field_text(opened, to), name + 1);
+		if (unlinkat(e.dir, e.name, 0) == 0 && symlinkat(link, e.dir, e.name) < 0)
+			return; /* CRIU reports the missing image */
+	}
+}
+
 static struct ckpt_job job_of(json_t *order, int to)
 {
 	jsonline_init(&supervisor_conn, to);
 	open_sockets_forget();
+	sandbox_select(field_string(order, "sandbox"));
 	return (struct ckpt_job){
 		.criu = field_string(order, "criu"),
 		.preload = installed_helper("ssi-adopt.so"),
 		.streams = field_true(order, "streams") ? run.opts.name : NULL,
-		.dir = field_string(order, "dir"),
+		.dir = path_past_sandbox(field_string(order, "dir")),
 		.parent = field_string(order, "parent"),
 		.data = run.opts.data,
 		.copy_data = field_true(order, "data"),
@@ -229,6 +268,8 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
 	}
 	j.memory = n > 4 ? fds[4] : -1;
+	if (field_true(run.opts.settings, SETTING_SANDBOX) && field_true(order, "from_checkpoint"))
+		relink_past_sandbox(open(j.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), json_object());
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
 	j.home_only = run.opts.follows;
 	j.reached = restore_reached;
@@ -270,7 +311,8 @@ int migrate_round_inside(const char *blob, const int *fds, int n)
 	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
-	report_result(&j, ckpt_write_round(&j, field_string(order, "base"), field_true(order, "memory")));
+	report_result(&j, ckpt_write_round(&j, path_past_sandbox(field_string(order, "base")),
+					   field_true(order, "memory")));
 	return 0;
 }
 

@@ -18,6 +18,7 @@
 #include "ckpt/outside.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/loaders/worker_state.h"
@@ -26,7 +27,9 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/start/data_gate.h"
+#include "userland/run/app/start/start_record.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/app/home.h"
@@ -231,6 +234,8 @@ static void begin_restore(void)
 	char error[CKPT_ERROR_MAX] = "";
 	int err = load_app();
 
+	if (!err && field_true(run.opts.settings, SETTING_SANDBOX))
+		err = start_record_import(migration.dir, &run.opts);
 	migrate_set_phase(TARGET_REBUILDS);
 	migrate_rt_priority(true);
 	/*
@@ -240,7 +245,8 @@ static void begin_restore(void)
 	err = err ?: loopback_attach(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
 	err = err
 		      ?: worker_send(&migration.holder,
-				     json_pack("{ss si}", "do", "go", "rounds", (int)migration.rounds));
+				     json_pack("{ss si ss*}", "do", "go", "rounds", (int)migration.rounds,
+					       "sandbox", app_sandbox.text));
 	if (err == 0)
 		return;
 	migrate_restore_undone();
@@ -396,6 +402,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 
 	migration.memory = memory < 0 ? MEMORY_IN_IMAGES : MEMORY_PRECOPIED;
 	json_object_update(order, migration.hints);
+	json_object_set_new(order, "from_checkpoint", json_boolean(migration.terms.from_checkpoint));
 	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
 		json_object_del(order, "executed");
 	early_exit_status = -1;

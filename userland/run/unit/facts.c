@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/unit/facts.h"
 
+#include <fnmatch.h>
 #include <glob.h>
 #include <grp.h>
 #include <limits.h>
@@ -11,9 +12,21 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/packaged.h"
+#include "userland/run/unit/observe.h"
 
 #define FACTS_MAX 1000 /* the reply must fit in one message */
 #define DEPTH_MAX 6
+
+#define CONFIGURATION "*.@(conf|cnf|cfg|ini|toml|yml|yaml|json|xml|properties)"
+
+static bool follows_includes; /* nodes of release 0.3 do not */
+
+static bool is_configuration(const char *path)
+{
+	return fnmatch("/etc/?*/?*", path, 0) == 0 ||
+	       (fnmatch(CONFIGURATION, path, FNM_EXTMATCH) == 0 &&
+		fnmatch("/@(run|tmp|proc|sys|var)/*", path, FNM_EXTMATCH));
+}
 
 static void add_fact(json_t *facts, const char *kind, const char *name, json_t *value)
 {
@@ -38,19 +51,47 @@ static json_t *digest_of(FILE *file)
 			    sum[5]);
 }
 
+static void add_path(json_t *facts, const char *kind, const char *path, int depth);
+
+/* Nearly every format names further files in a line such as "include PATH", where PATH may have wildcards. */
+static void add_included(json_t *facts, FILE *file, int depth)
+{
+	json_auto_t *patterns = json_object();
+	char line[PATH_MAX];
+	const char *pattern;
+	json_t *unused;
+
+	rewind(file);
+	while (fgets(line, sizeof(line), file))
+		if (!strchr("#;", line[strspn(line, " \t")]) && strcasestr(line, "include"))
+			unit_collect_paths(patterns, line);
+	json_object_foreach(patterns, pattern, unused)
+	{
+		_cleanup_(globfree) glob_t found = {0};
+
+		glob(pattern, 0, NULL, &found);
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			if (is_configuration(found.gl_pathv[i]))
+				add_path(facts, "file", found.gl_pathv[i], depth + 1);
+	}
+}
+
 /* Adds a file, or the files below a directory except the backups of editors and dpkg. */
 static void add_path(json_t *facts, const char *kind, const char *path, int depth)
 {
 	_cleanup_(globfree) glob_t below = {0};
 	_fclose_ FILE *file = NULL;
-	char pattern[PATH_MAX];
+	char pattern[PATH_MAX + 16];
 	struct stat st;
 
 	if (!path || stat(path, &st) < 0 || json_object_size(facts) >= FACTS_MAX ||
 	    (depth && (path[strlen(path) - 1] == '~' || strstr(path, ".dpkg-"))))
 		return;
-	if (S_ISREG(st.st_mode) && (file = fopen(path, "re")))
+	snprintf(pattern, sizeof(pattern), "%s %s", kind, path);
+	if (S_ISREG(st.st_mode) && !json_object_get(facts, pattern) && (file = fopen(path, "re")))
 		add_fact(facts, kind, path, digest_of(file));
+	if (file && follows_includes && !strcmp(kind, "file") && depth < DEPTH_MAX)
+		add_included(facts, file, depth);
 	snprintf(pattern, sizeof(pattern), "%s/*", path);
 	if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX && glob(pattern, 0, NULL, &below) == 0)
 		for (size_t i = 0; i < below.gl_pathc; i++)
@@ -89,7 +130,44 @@ static void add_group(json_t *facts, const char *name)
 		add_fact(facts, "group", name, json_sprintf("GID %u", group->gr_gid));
 }
 
-json_t *unit_facts(json_t *properties, json_t *files)
+/* A main file such as /etc/php/fpm/php-fpm.conf has the others beside it. */
+json_t *unit_configuration_paths(json_t *named, json_t *data)
+{
+	json_t *paths = json_array(), *unused;
+	const char *path;
+
+	json_object_foreach(named, path, unused)
+	{
+		if (fnmatch(CONFIGURATION, path, FNM_EXTMATCH) || !is_configuration(path) ||
+		    unit_containing_dir(data, path))
+			continue;
+		if (fnmatch("/etc/!(default|sysconfig|ssl|pki)/*", path,
+			    FNM_EXTMATCH | FNM_PATHNAME | FNM_LEADING_DIR) == 0)
+			json_array_append_new(paths, json_stringn(path, (size_t)(strrchr(path, '/') - path)));
+		else
+			json_array_append_new(paths, json_string(path));
+	}
+	return paths;
+}
+
+static void add_environment_files(json_t *facts, json_t *files)
+{
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(files, i, item)
+	{
+		_cleanup_(globfree) glob_t found = {0};
+		const char *pattern = json_string_value(json_array_get(item, 0));
+
+		glob(pattern, 0, NULL, &found);
+		for (size_t k = 0; k < found.gl_pathc; k++)
+			if (follows_includes || !strcmp(found.gl_pathv[k], pattern))
+				add_path(facts, "file", found.gl_pathv[k], 0);
+	}
+}
+
+json_t *unit_facts(json_t *properties, json_t *files, json_t *paths)
 {
 	const char *id = field_text(properties, "Id");
 	_free_ char *program = packaged_program(id), *configuration = packaged_configuration(id);
@@ -97,6 +175,7 @@ json_t *unit_facts(json_t *properties, json_t *files)
 	json_t *facts = json_object(), *item;
 	size_t i;
 
+	follows_includes = paths;
 	if (user)
 		add_fact(facts, "user", user->pw_name,
 			 json_sprintf("UID %u, GID %u", user->pw_uid, user->pw_gid));
@@ -104,8 +183,8 @@ json_t *unit_facts(json_t *properties, json_t *files)
 	json_array_foreach(json_object_get(properties, "SupplementaryGroups"), i, item)
 		add_group(facts, json_string_value(item));
 	json_array_foreach(files, i, item) add_path(facts, "file", json_string_value(item), 0);
-	json_array_foreach(json_object_get(properties, "EnvironmentFiles"), i, item)
-		add_path(facts, "file", json_string_value(json_array_get(item, 0)), 0);
+	add_environment_files(facts, json_object_get(properties, "EnvironmentFiles"));
+	json_array_foreach(paths, i, item) add_path(facts, "file", json_string_value(item), 0);
 	add_path(facts, "program", program, 0);
 	add_commands(facts, json_object_get(properties, "ExecStartEx"));
 	add_path(facts, "file", configuration, 0);

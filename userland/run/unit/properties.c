@@ -2,12 +2,40 @@
 #include "userland/run/unit/properties.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
 
 #include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/unit_file.h"
 #include "userland/run/base/systemd.h"
-#include "userland/run/unit/syntax.h"
+
+#define COPY_DIR "/run/systemd/system/"
+
+static char prefix[32]; /* of the copy's name */
+
+/* The caller frees the result. */
+static char *without_prefix(const char *text)
+{
+	char *copy = must(strdup(text));
+
+	for (char *at = copy; *prefix && (at = strstr(at, prefix));)
+		memmove(at, at + strlen(prefix), strlen(at + strlen(prefix)) + 1);
+	return copy;
+}
+
+/* ---- reading properties ---- */
+
+union basic_value {
+	const char *s;
+	int32_t i;
+	uint32_t u;
+	int64_t x;
+};
 
 static json_t *read_value(sd_bus_message *m);
 
@@ -28,12 +56,8 @@ static json_t *read_container(sd_bus_message *m, char type, const char *contents
 /* Returns NULL at the end of the current container. */
 static json_t *read_value(sd_bus_message *m)
 {
-	union {
-		const char *s;
-		int32_t i;
-		uint32_t u;
-		int64_t x;
-	} v = {.x = 0};
+	union basic_value v = {.x = 0};
+	_free_ char *text = NULL;
 	const char *contents;
 	char type;
 
@@ -44,16 +68,14 @@ static json_t *read_value(sd_bus_message *m)
 	if (sd_bus_message_read_basic(m, type, &v) <= 0)
 		return NULL;
 	if (strchr("sog", type))
-		return json_string(v.s);
+		return json_string(text = without_prefix(v.s));
 	if (type == 'b')
 		return json_boolean(v.i);
 	return strchr("iuxt", type) ? json_integer(type == 'i' ? v.i : type == 'u' ? v.u : v.x) : json_null();
 }
 
-json_t *unit_properties(const char *unit)
+static json_t *get_properties(sd_bus *bus, const char *unit, sd_bus_message **reply)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
 	json_auto_t *pairs = NULL;
 	_free_ char *path = NULL;
 	json_t *properties, *value;
@@ -61,11 +83,9 @@ json_t *unit_properties(const char *unit)
 	int r = sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path);
 
 	if (r >= 0)
-		r = manager_open(&bus);
-	if (r >= 0)
 		r = sd_bus_call_method(bus, MANAGER, path, "org.freedesktop.DBus.Properties", "GetAll", NULL,
-				       &reply, "s", "");
-	pairs = r < 0 ? NULL : read_value(reply);
+				       reply, "s", "");
+	pairs = r < 0 ? NULL : read_value(*reply);
 	if (!pairs) {
 		errno = r < 0 ? -r : EPROTO;
 		return NULL;
@@ -76,30 +96,166 @@ json_t *unit_properties(const char *unit)
 	return properties;
 }
 
-json_t *unit_files(json_t *properties)
+json_t *unit_properties(sd_bus *bus, const char *unit)
 {
-	json_t *files = json_pack("[s]", field_text(properties, "FragmentPath")), *path;
-	size_t i;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
 
-	json_array_foreach(json_object_get(properties, "DropInPaths"), i, path)
-	{
-		if (!strstr(json_string_value(path), "/" UNIT_BLOCK_FILE))
-			json_array_append(files, path);
-	}
-	return files;
+	return get_properties(bus, unit, &reply);
 }
 
-json_t *unit_keys(json_t *files)
+/* ---- passing properties on ---- */
+
+/* Copies the rest of the current container. */
+static int copy_values(sd_bus_message *from, sd_bus_message *to)
 {
-	json_t *keys = json_object(), *path;
+	const char *contents;
+	char type;
+	int r;
+
+	while ((r = sd_bus_message_peek_type(from, &type, &contents)) > 0) {
+		union basic_value v = {.x = 0};
+		_free_ char *text = NULL;
+
+		if (contents) {
+			if ((r = sd_bus_message_enter_container(from, type, contents)) >= 0 &&
+			    (r = sd_bus_message_open_container(to, type, contents)) >= 0 &&
+			    (r = copy_values(from, to)) >= 0 &&
+			    (r = sd_bus_message_exit_container(from)) >= 0)
+				r = sd_bus_message_close_container(to);
+		} else if ((r = sd_bus_message_read_basic(from, type, &v)) >= 0) {
+			text = type == 's' ? without_prefix(v.s) : NULL;
+			r = sd_bus_message_append_basic(to, type, text ?: (void *)&v);
+		}
+		if (r < 0)
+			break;
+	}
+	return r;
+}
+
+static int append_property(sd_bus_message *from, json_t *names, sd_bus_message *to)
+{
+	const char *name;
+	int r = sd_bus_message_read(from, "s", &name);
+
+	if (r < 0 || !json_object_get(names, name))
+		return r < 0 ? r : sd_bus_message_skip(from, "v");
+	if ((r = sd_bus_message_open_container(to, 'r', "sv")) < 0 ||
+	    (r = sd_bus_message_append(to, "s", name)) < 0 || (r = copy_values(from, to)) < 0)
+		return r;
+	return sd_bus_message_close_container(to);
+}
+
+int unit_source_append(struct unit_source *u, json_t *names, sd_bus_message *to)
+{
+	int r = sd_bus_message_rewind(u->reply, true);
+
+	if (r >= 0)
+		r = sd_bus_message_enter_container(u->reply, 'a', "{sv}");
+	while (r >= 0 && (r = sd_bus_message_enter_container(u->reply, 'e', "sv")) > 0)
+		if ((r = append_property(u->reply, names, to)) >= 0)
+			r = sd_bus_message_exit_container(u->reply);
+	return r;
+}
+
+/* ---- the copy ---- */
+
+static void list_files(struct unit_source *u)
+{
+	json_t *path;
 	size_t i;
 
-	json_array_foreach(files, i, path)
+	u->files = json_pack("[s]", field_text(u->state, "FragmentPath"));
+	json_array_foreach(json_object_get(u->state, "DropInPaths"), i, path)
 	{
-		_fclose_ FILE *file = fopen(json_string_value(path), "re");
-
-		if (file)
-			syntax_read_assignments(file, keys);
+		if (strstr(json_string_value(path), "/" UNIT_BLOCK_FILE))
+			u->is_blocked = true;
+		else
+			json_array_append(u->files, path);
 	}
-	return keys;
+}
+
+struct unit_copy {
+	FILE *file;
+	struct unit_source *unit;
+};
+
+static void copy_setting(void *arg, const char *section, const char *key, const char *value)
+{
+	struct unit_copy *copy = arg;
+
+	if (strcmp(section, "Unit") && strcmp(section, "Service"))
+		return;
+	fprintf(copy->file, "[%s]\n%s=%s\n", section, key, value);
+	json_object_set_new(copy->unit->keys, key, json_string(value) ?: json_null());
+	if (!strcmp(key, "SystemCallFilter"))
+		json_array_append_new(copy->unit->filters, json_string(value));
+}
+
+static int write_copy(struct unit_source *u, int dir, const char *name)
+{
+	const int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	_fclose_ FILE *out = fd < 0 ? NULL : must(fdopen(fd, "w"));
+	json_t *path;
+	size_t i;
+
+	if (!out)
+		return -errno;
+	json_array_foreach(u->files, i, path)
+	{
+		_fclose_ FILE *in = fopen(json_string_value(path), "re");
+
+		if (in) /* a drop-in may be masked, or have been deleted */
+			unit_file_read(in, copy_setting, &(struct unit_copy){out, u});
+	}
+	return fflush(out) || ferror(out) ? -ENOSPC : 0;
+}
+
+/* systemd reads the directory again only if its time has changed, and the kernel's timestamps are coarse. */
+static int load_copy(struct unit_source *u)
+{
+	_close_ int dir = open(COPY_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct timespec now[2] = {{.tv_nsec = UTIME_OMIT}};
+	char name[2 * NAME_MAX];
+	int err;
+
+	if (dir < 0 || flock(dir, LOCK_EX) < 0)
+		return -errno;
+	snprintf(prefix, sizeof(prefix), "netssi%08x", arc4random());
+	snprintf(name, sizeof(name), "%s%s", prefix, field_text(u->state, "Id"));
+	err = write_copy(u, dir, name);
+	clock_gettime(CLOCK_REALTIME, &now[1]);
+	futimens(dir, now);
+	if (!err && !(u->settings = get_properties(u->bus, name, &u->reply)))
+		err = -errno;
+	unlinkat(dir, name, 0);
+	return err;
+}
+
+int unit_source_open(struct unit_source *u, const char *unit)
+{
+	int err;
+
+	*u = (struct unit_source){.keys = json_object(), .filters = json_array()};
+	err = manager_open(&u->bus);
+	if (err < 0)
+		return err;
+	u->state = unit_properties(u->bus, unit);
+	if (!u->state)
+		return -errno;
+	list_files(u);
+	if (field_equals(u->state, "LoadState", "loaded"))
+		return load_copy(u);
+	u->settings = json_incref(u->state);
+	return 0;
+}
+
+void unit_source_close(struct unit_source *u)
+{
+	json_decref(u->settings);
+	json_decref(u->state);
+	json_decref(u->files);
+	json_decref(u->keys);
+	json_decref(u->filters);
+	sd_bus_message_unref(u->reply);
+	sd_bus_flush_close_unref(u->bus);
 }

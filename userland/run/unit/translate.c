@@ -13,16 +13,17 @@
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/base/cgroup_limits.h"
-#include "userland/lib/util/packaged.h"
-#include "userland/run/unit/properties.h"
+#include "userland/run/unit/replayed.h"
 #include "userland/run/unit/syntax.h"
 
 #define TIMEOUT_MAX_S (20 * 86400)
 
 struct translation {
+	sd_bus *bus;
 	json_t *unit; /* its properties */
 	json_t *keys; /* the settings that have not been applied yet */
-	json_t *options, *command, *env, *notes;
+	const struct translation_terms *terms;
+	json_t *options, *command, *notes;
 };
 
 /* Marks the setting as applied, and returns true if the unit has it. */
@@ -57,7 +58,7 @@ static void join(char **list, const char *separator, const char *word, const cha
 		abort();
 }
 
-/* ---- User and environment ---- */
+/* ---- User ---- */
 
 static void add_user(struct translation *t)
 {
@@ -65,7 +66,7 @@ static void add_user(struct translation *t)
 	json_int_t capabilities = field_int(t->unit, "AmbientCapabilities");
 	_free_ char *groups = NULL, *names = NULL;
 
-	TAKE(t, "User", "Group", "SupplementaryGroups", "AmbientCapabilities", "NoNewPrivileges");
+	TAKE(t, "User", "Group", "SupplementaryGroups", "AmbientCapabilities");
 	if (*user || *group)
 		add_option(t, "user", "%s%s%s", *user ? user : "root", *group ? ":" : "", group);
 	for (size_t i = 0; (name = text_at(json_object_get(t->unit, "SupplementaryGroups"), i)); i++)
@@ -77,70 +78,46 @@ static void add_user(struct translation *t)
 			join(&names, ",", capability_names[i], "");
 	if (names)
 		add_option(t, "capabilities", "%s", names);
-	if (field_true(t->unit, "NoNewPrivileges"))
+	if (!t->terms->sandbox && take(t, "NoNewPrivileges") && field_true(t->unit, "NoNewPrivileges"))
 		json_array_append_new(t->options, json_string("--no-new-privileges"));
-}
-
-/* Returns the path of a required file that cannot be used, or NULL. */
-static const char *add_environment(struct translation *t)
-{
-	json_t *files = json_object_get(t->unit, "EnvironmentFiles"), *value;
-	const char *text, *name;
-	int optional;
-
-	TAKE(t, "Environment", "EnvironmentFile");
-	for (size_t i = 0; (text = text_at(json_object_get(t->unit, "Environment"), i)); i++)
-		json_object_setn_new(t->env, text, strcspn(text, "="), json_string(strchr(text, '=') + 1));
-	for (size_t i = 0; json_unpack(json_array_get(files, i), "[s b]", &text, &optional) == 0; i++) {
-		_fclose_ FILE *file = fopen(text, "re");
-
-		if (!file && !optional)
-			return text;
-		if (!file)
-			continue;
-		syntax_read_assignments(file, t->env);
-		json_object_foreach(t->env, name, value) if (!json_is_string(value)) return text;
-		json_array_append_new(t->notes,
-				      json_sprintf("%s is read now; after a change, add the service again",
-						   text));
-	}
-	return NULL;
 }
 
 /* ---- Directories ---- */
 
-static void add_directories(struct translation *t, const char *key, const char *base, const char *variable)
+static void add_directories(struct translation *t, const char *key, const char *base, const char *option)
 {
-	_free_ char *all = NULL;
 	const char *name;
 	char mode[48];
 
 	snprintf(mode, sizeof(mode), "%sMode", key);
-	TAKE(t, key, mode);
-	for (size_t i = 0; (name = text_at(json_object_get(t->unit, key), i)); i++) {
-		join(&all, ":", base, name);
-		if (!strcmp(key, "StateDirectory"))
-			add_option(t, "data", "%s%s", base, name);
-		else if (strcmp(key, "ConfigurationDirectory")) /* the package has created that one */
-			add_option(t, "directory", "%s%s:%o", base, name, (int)field_int(t->unit, mode));
-	}
-	if (all)
-		json_object_set_new(t->env, variable, json_string(all));
+	for (size_t i = 0; (name = text_at(json_object_get(t->unit, key), i)); i++)
+		add_option(t, option, "%s%s:%o", base, name, (int)field_int(t->unit, mode));
 }
 
+const char *unit_working_directory(json_t *properties)
+{
+	const char *dir = field_text(properties, "WorkingDirectory"), *name = field_text(properties, "User");
+	const struct passwd *user = getpwnam(*name ? name : "root");
+
+	dir += *dir == '!'; /* the directory may be missing */
+	return !strcmp(dir, "~") && user ? user->pw_dir : dir;
+}
+
+/* The package has created the ConfigurationDirectory=. */
 static void add_places(struct translation *t)
 {
-	const char *workdir = field_text(t->unit, "WorkingDirectory");
-	_free_ char *data = packaged_data(field_text(t->unit, "Id"), field_text(t->env, "PGDATA"));
+	const char *workdir = unit_working_directory(t->unit), *dir;
+	const bool is_removed = t->terms->probes && field_equals(t->unit, "RuntimeDirectoryPreserve", "no");
+	json_t *unused;
 
-	add_directories(t, "RuntimeDirectory", "/run/", "RUNTIME_DIRECTORY");
-	add_directories(t, "CacheDirectory", "/var/cache/", "CACHE_DIRECTORY");
-	add_directories(t, "LogsDirectory", "/var/log/", "LOGS_DIRECTORY");
-	add_directories(t, "ConfigurationDirectory", "/etc/", "CONFIGURATION_DIRECTORY");
-	add_directories(t, "StateDirectory", "/var/lib/", "STATE_DIRECTORY");
-	if (data && !json_array_size(json_object_get(t->unit, "StateDirectory")))
-		add_option(t, "data", "%s", data);
-	workdir += *workdir == '!'; /* the directory may be missing */
+	if (is_removed || field_equals(t->unit, "RuntimeDirectoryPreserve", "yes"))
+		take(t, "RuntimeDirectoryPreserve");
+	add_directories(t, "RuntimeDirectory", "/run/", is_removed ? "runtime-directory" : "directory");
+	add_directories(t, "CacheDirectory", "/var/cache/", "directory");
+	add_directories(t, "LogsDirectory", "/var/log/", "directory");
+	if (t->terms->has_no_data)
+		add_directories(t, "StateDirectory", "/var/lib/", "directory");
+	json_object_foreach(t->terms->data, dir, unused) add_option(t, "data", "%s", dir);
 	if (*workdir == '/' && take(t, "WorkingDirectory"))
 		add_option(t, "workdir", "%s", workdir);
 }
@@ -158,15 +135,15 @@ static void lower_limits(json_t *unit, uint64_t limits[LIMITS])
 }
 
 /* The application cannot join the slice, because all applications are fenced together in ssi.slice. */
-static void add_slice_limits(const char *name, uint64_t limits[LIMITS])
+static void add_slice_limits(sd_bus *bus, const char *name, uint64_t limits[LIMITS])
 {
-	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(name) : NULL;
+	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(bus, name) : NULL;
 
 	if (!slice)
 		return;
 	json_object_del(slice, limit_names[LIMIT_CPU_WEIGHT].property);
 	lower_limits(slice, limits);
-	add_slice_limits(field_text(slice, "Slice"), limits);
+	add_slice_limits(bus, field_text(slice, "Slice"), limits);
 }
 
 static void add_limits(struct translation *t)
@@ -179,7 +156,7 @@ static void add_limits(struct translation *t)
 			json_object_del(t->unit, limit_names[i].property);
 	}
 	lower_limits(t->unit, limits);
-	add_slice_limits(field_text(t->unit, "Slice"), limits);
+	add_slice_limits(t->bus, field_text(t->unit, "Slice"), limits);
 	if (take(t, "Slice"))
 		json_array_append_new(t->notes, json_sprintf("the limits of %s apply to this service alone",
 							     field_text(t->unit, "Slice")));
@@ -239,7 +216,7 @@ static json_t *words_of(json_t *exec)
 }
 
 /* `prefix` precedes the program. The caller frees the text. */
-static char *shell_command(struct translation *t, json_t *exec, const char *prefix)
+static char *shell_command(json_t *exec, const char *prefix)
 {
 	json_auto_t *words = words_of(exec);
 	bool expand = !has_flag(exec, "no-env-expand"), splits = false;
@@ -250,10 +227,6 @@ static char *shell_command(struct translation *t, json_t *exec, const char *pref
 	for (size_t i = 0; expand && (word = text_at(words, i)); i++) {
 		name = syntax_split_variable(word);
 		splits |= name && strcmp(name, "MAINPID");
-		if (name && strpbrk(field_text(t->env, name), "\"'\\"))
-			json_array_append_new(
-				t->notes,
-				json_sprintf("quotes in the value of %s are passed on literally", word));
 	}
 	if (asprintf(&text, "%s%s%s%s", splits ? "set -f; " : "", prefix, command,
 		     has_flag(exec, "ignore-failure") && !*prefix ? " || :" : "") < 0)
@@ -271,20 +244,42 @@ static void add_commands(struct translation *t, const char *key, const char *opt
 	snprintf(property, sizeof(property), "%sEx", key);
 	json_array_foreach(json_object_get(t->unit, property), i, exec)
 	{
-		_free_ char *command = shell_command(t, exec, "");
+		_free_ char *command = shell_command(exec, "");
 		bool as_root = runs_as_root(exec) || field_true(t->unit, "PermissionsStartOnly");
 
 		add_option(t, option, "%.*s%s", as_root, &(char){INIT_AS_ROOT}, command);
 	}
 }
 
+/* systemd expands the variables when it starts the probe, and turns "$$" into "$". */
+json_t *unit_command_words(json_t *properties)
+{
+	json_t *exec = json_array_get(json_object_get(properties, "ExecStartEx"), 0), *words = words_of(exec);
+
+	for (size_t i = 0; has_flag(exec, "no-env-expand") && text_at(words, i); i++) {
+		_free_ char *copy = must(strdup(text_at(words, i))), *escaped = NULL;
+
+		for (char *rest = copy; rest;)
+			join(&escaped, "$$", strsep(&rest, "$"), "");
+		json_array_set_new(words, i, json_string(escaped));
+	}
+	return words;
+}
+
 static void add_main_command(struct translation *t, json_t *exec)
 {
 	bool ignores = field_equals(t->unit, "Type", "forking") && has_flag(exec, "ignore-failure");
-	_free_ char *command = shell_command(t, exec, ignores ? "" : "exec ");
+	_free_ char *command = shell_command(exec, ignores ? "" : "exec ");
+	json_auto_t *words = unit_command_words(t->unit);
 
-	t->command = ignores || strchr(command, '$') ? json_pack("[s s s]", "/bin/sh", "-c", command)
-						     : words_of(exec);
+	if (t->terms->probes) {
+		t->command = ignores ? json_pack("[s s s s]", "/bin/sh", "-c", "\"$$@\" || :", "sh")
+				     : json_array();
+		json_array_extend(t->command, words);
+	} else {
+		t->command = ignores || strchr(command, '$') ? json_pack("[s s s]", "/bin/sh", "-c", command)
+							     : words_of(exec);
+	}
 }
 
 static void add_timeout(struct translation *t, const char *property, const char *option)
@@ -316,14 +311,20 @@ static void add_lifecycle(struct translation *t)
 	TAKE(t, "Type", "ExecStart", "PIDFile", "NotifyAccess", "PermissionsStartOnly", "TimeoutSec",
 	     "TimeoutStartSec", "TimeoutStopSec", "ReloadSignal");
 	if (!strncmp(type, "notify", strlen("notify")) || !strcmp(type, "forking"))
-		add_option(t, "type", "%.*s", (int)strcspn(type, "-"), type);
-	if (!strcmp(type, "forking") && *field_text(t->unit, "PIDFile"))
+		add_option(t, "type", "%.*s", (int)strcspn(type, t->terms->probes ? "" : "-"), type);
+	if ((!strcmp(type, "forking") || t->terms->probes) && *field_text(t->unit, "PIDFile"))
 		add_option(t, "pid-file", "%s", field_text(t->unit, "PIDFile"));
 	add_main_command(t, json_array_get(json_object_get(t->unit, "ExecStartEx"), 0));
 	add_commands(t, "ExecStartPre", "pre");
 	add_commands(t, "ExecStartPost", "post");
 	add_commands(t, "ExecReload", "reload");
 	add_commands(t, "ExecStop", "stop");
+	if (t->terms->probes)
+		add_commands(t, "ExecStopPost", "post-stop");
+	if (t->terms->probes && field_equals(t->unit, "KillMode", "control-group")) {
+		take(t, "KillMode");
+		add_option(t, "kill-mode", "control-group");
+	}
 	if (!strcmp(type, "notify-reload"))
 		add_signal(t, "ReloadSignal", "reload-signal");
 	if (take(t, "KillSignal"))
@@ -341,31 +342,63 @@ static bool holds_anyway(const char *key, const char *value)
 					       "KillMode=mixed",	 "Restart=always",
 					       "Restart=on-*",		 "StandardInput=null",
 					       "StandardOutput=journal", "StandardError=journal",
-					       "*Accounting=*"};
+					       "*Accounting=*",		 "@(Private|Protect)*=@(no|false)",
+					       "SendSIGKILL=@(yes|true)"};
 	_free_ char *setting = NULL;
 
 	join(&setting, "", key, "=");
 	join(&setting, "", value, "");
 	for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++)
-		if (fnmatch(settings[i], setting, 0) == 0)
+		if (fnmatch(settings[i], setting, FNM_EXTMATCH) == 0)
 			return true;
 	return (!strcmp(key, "After") || !strcmp(key, "Wants")) && strstr(value, ".target") &&
 	       !strstr(value, ".service") && !strstr(value, ".mount");
 }
 
-static void note_the_rest(struct translation *t)
+/* Without a probe at each start, the settings that only netssi 0.4 applies are not kept. */
+static bool is_replayed(const struct translation *t, const char *key)
 {
-	_free_ char *list = NULL;
+	return unit_setting_replay(key) == REPLAY_ALWAYS &&
+	       (t->terms->probes || strstr(key, "Environment") || strstr(key, "Directory"));
+}
+
+/* Sets the fields "sandbox" and "omitted". */
+static void sort_the_rest(struct translation *t, json_t *unit)
+{
+	json_t *sandbox = json_array(), *omitted = json_array(), *value;
 	const char *key;
-	json_t *value;
 
 	json_object_foreach(t->keys, key, value)
 	{
-		if (!holds_anyway(key, json_string_value(value) ?: ""))
-			join(&list, " ", key, "=");
+		if (t->terms->sandbox && unit_setting_replay(key) >= REPLAY_SANDBOX)
+			json_array_append_new(sandbox, json_string(key));
+		else if (!is_replayed(t, key) && !holds_anyway(key, json_string_value(value) ?: ""))
+			json_array_append_new(omitted, json_string(key));
 	}
-	if (list)
-		json_array_append_new(t->notes, json_sprintf("these settings are not applied: %s", list));
+	json_object_set_new(unit, "sandbox", sandbox);
+	json_object_set_new(unit, "omitted", omitted);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Returns the sorted services of After= or Before=, without those that systemd adds. */
+static json_t *ordered_services(struct translation *t, const char *key)
+{
+	json_t *all = json_object_get(t->unit, key), *services = json_array();
+	_free_ const char **names = must(calloc(json_array_size(all) + 1, sizeof(*names)));
+	size_t n = 0;
+
+	take(t, key);
+	for (size_t i = 0; text_at(all, i); i++)
+		if (fnmatch("!(systemd-*).service", text_at(all, i), FNM_EXTMATCH) == 0)
+			names[n++] = text_at(all, i);
+	qsort(names, n, sizeof(*names), compare_names);
+	for (size_t i = 0; i < n; i++)
+		json_array_append_new(services, json_string(names[i]));
+	return services;
 }
 
 static json_t *refusal(const char *error, const char *remedy)
@@ -391,9 +424,9 @@ static json_t *refuse_command(json_t *unit)
 	return NULL;
 }
 
-/* Refuses a unit whose program would not work without a setting that cannot be applied. */
-static json_t *refuse(json_t *unit)
+json_t *unit_refusal(const struct unit_source *u)
 {
+	json_t *unit = u->settings;
 	const char *id = field_text(unit, "Id"), *trigger;
 
 	if (field_equals(unit, "LoadState", "not-found"))
@@ -405,7 +438,7 @@ static json_t *refuse(json_t *unit)
 	    fnmatch("@(netd.*|netssi-*|systemd-*|dbus*)", id, FNM_EXTMATCH) == 0)
 		return refusal("this system service must stay on its node",
 			       "choose a service that can run on any node");
-	for (size_t i = 0; (trigger = text_at(json_object_get(unit, "TriggeredBy"), i)); i++)
+	for (size_t i = 0; (trigger = text_at(json_object_get(u->state, "TriggeredBy"), i)); i++)
 		if (strstr(trigger, ".socket"))
 			return refusal(
 				"the unit uses socket activation",
@@ -433,27 +466,25 @@ static json_t *state_directory(json_t *unit)
 			 "mode", field_int(unit, "StateDirectoryMode"));
 }
 
-json_t *unit_translate(json_t *properties, json_t *keys)
+json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms)
 {
-	json_auto_t *options = json_array(), *env = json_object(), *notes = json_array();
-	struct translation t = {properties, keys, options, NULL, env, notes};
-	json_t *refused = refuse(properties);
-	const char *file = refused ? NULL : add_environment(&t);
+	json_auto_t *options = json_array(), *notes = json_array(), *keys = json_copy(u->keys);
+	struct translation t = {u->bus, u->settings, keys, terms, options, NULL, notes};
+	json_t *unit =
+		json_pack("{ss sO s{}}", "name", field_text(u->state, "Id"), "options", options, "env");
 
-	if (refused)
-		return refused;
-	if (file)
-		return json_pack("{so ss}", "error",
-				 json_sprintf("%s is missing or is not valid UTF-8", file), "remedy",
-				 "correct the file");
-	add_option(&t, "replaces", "%s", field_text(properties, "Id"));
+	add_option(&t, "replaces", "%s", field_text(u->state, "Id"));
 	add_user(&t);
 	add_places(&t);
 	add_limits(&t);
 	add_attributes(&t);
 	add_lifecycle(&t);
-	note_the_rest(&t);
-	return json_pack("{s{ss sO so sO} sO so*}", "unit", "name", field_text(properties, "Id"), "options",
-			 options, "command", t.command, "env", env, "notes", notes, "state",
-			 state_directory(properties));
+	json_object_set_new(unit, "command", t.command);
+	if (terms->probes)
+		json_object_update_new(unit, json_pack("{sb so so}", "probe", true, "after",
+						       ordered_services(&t, "After"), "before",
+						       ordered_services(&t, "Before")));
+	sort_the_rest(&t, unit);
+	return json_pack("{so sO so*}", "unit", unit, "notes", notes, "state",
+			 terms->has_no_data ? NULL : state_directory(u->settings));
 }

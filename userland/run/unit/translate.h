@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Translates a systemd service into the options, command and environment of ssi-run. */
+/* Translates a systemd service into the options and the command of ssi-run. */
 #ifndef SSI_RUN_UNIT_TRANSLATE_H
 #define SSI_RUN_UNIT_TRANSLATE_H
 
-#include <jansson.h>
+#include "userland/run/unit/properties.h"
 
-/*
- * The arguments come from properties.h, and are changed. Returns {"error","remedy"}, or these fields:
- *
- *   unit   as in lib/proto/service.h
- *   notes  sentences for the user, which name every setting that is not applied
- *   state  only with StateDirectory=: the {"uid","gid","mode"} with which a missing one must be created
- */
-json_t *unit_translate(json_t *properties, json_t *keys);
+struct translation_terms {
+	json_t *data; /* {PATH: true} */
+	bool probes;  /* each start runs a probe; without this, the result suits nodes of release 0.3 */
+	bool sandbox;
+	bool has_no_data; /* a state directory is created on each node instead of being migrated */
+};
+
+/* Returns {"error","remedy"} if the program would not work without a setting that cannot be applied, or NULL. */
+json_t *unit_refusal(const struct unit_source *u);
+/* Returns WorkingDirectory= as a path, or "". The text is valid until the next lookup of a user. */
+const char *unit_working_directory(json_t *properties);
+/* Returns the words of ExecStart= for the probe. */
+json_t *unit_command_words(json_t *properties);
+/* Returns the fields "unit", "notes" and "state" of lib/proto/unit.h. It changes u->settings. */
+json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms);
 
 #endif

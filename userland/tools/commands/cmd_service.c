@@ -11,6 +11,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_file.h"
 #include "userland/tools/service_request.h"
+#include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
 
 #define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
@@ -140,7 +141,12 @@ static int change(struct netctl *c, const char *cmd, json_t *args, json_t *diffe
 
 	netctl_slow(c, "netctl: waiting for service %s ...", c->arg[0]);
 	netctl_notice_on_interrupt(c, "netctl: the change remains in effect; see `netctl services`");
-	r = netctl_request(c, cmd, args, NULL, &result);
+	r = netctl_request(c, cmd, json_incref(args), NULL, &result);
+	if (!c->take_args && !json_object_get(args, "patience_ms"))
+		r = service_takeover_finish(c, args, r);
+	if (r == EXIT_OK && field_true(args, "has_changed"))
+		json_object_set(json_array_get(result, 0), "changed", json_true());
+	json_decref(args);
 	if (r == EXIT_OK)
 		service_warn_of_kills(json_array_get(result, 0));
 	if (r == EXIT_OK && difference)
@@ -219,6 +225,8 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 		fflush(stdout);
 		announce_new_mirror(args);
 	}
+	if (service_takeover_try(c, args, old))
+		json_object_set(args, "has_changed", json_true());
 	if (c->take) /* for `netctl -f` */
 		json_object_update_new(args, service_file_request(old, difference));
 	r = change(c, "service-add", json_incref(args), difference);
@@ -238,7 +246,7 @@ static int run_add(struct netctl *c)
 		netctl_help_command(c->command);
 	} else if (r == EXIT_OK && (r = read_stored(c, &rows)) == EXIT_OK) {
 		old = json_object_get(json_array_get(rows, 0), "definition");
-		r = service_request_complete(c, args, old);
+		r = service_request_complete(c, args, json_array_get(rows, 0));
 		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
 			r = netctl_request_optional(c, "service-add-check", json_incref(args));
 		r = r ?: add(c, args, old);
@@ -253,6 +261,9 @@ const struct netctl_command cmd_service_add = {
 	.summary = "define or change a service; WORDs are options of ssi-run, then -- CMD",
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
 	.options = {{"unit", "UNIT", VALUE_TEXT, NULL, "take the definition from a systemd service"},
+		    {"no-sandbox", NULL, VALUE_NONE, NULL, "with --unit: leave out the unit's sandbox"},
+		    {"no-data", NULL, VALUE_NONE, NULL,
+		     "with --unit: no directory migrates with the service"},
 		    {"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes (default: 1)"},
 		    {"node", "NODE", VALUE_NODE, NULL,
 		     "the node of the first start, or with the --data directories"},

@@ -124,11 +124,15 @@ static json_t *parse_path(const struct setting *s, const char *text)
 	return *text == '/' && text[strlen(text) - 1] != '/' ? parse_text(s, text) : NULL;
 }
 
-static json_t *parse_type(const struct setting *s, const char *text)
+/* `valid` lists the words, as in "a, b or c". */
+static json_t *parse_word(const struct setting *s, const char *text)
 {
-	return strcmp(text, "simple") && strcmp(text, "notify") && strcmp(text, "forking")
-		       ? NULL
-		       : json_string(text);
+	_free_ char *copy = strdup(s->valid);
+
+	for (char *rest = copy, *word; *text && (word = strsep(&rest, ", "));)
+		if (!strcmp(word, text) && strcmp(word, "or"))
+			return json_string(text);
+	return NULL;
 }
 
 static json_t *parse_unit(const struct setting *s, const char *text)
@@ -150,6 +154,14 @@ static json_t *parse_directory(const struct setting *s, const char *text)
 	if (!path || (colon && !read_number(colon + 1, 8, 0, 07777, &mode)))
 		return NULL;
 	return json_pack("[o I]", parse_path(s, path), (json_int_t)mode);
+}
+
+static json_t *parse_runtime_directory(const struct setting *s, const char *text)
+{
+	return strncmp(text, "/run/", strlen("/run/")) || strstr(text, "/.") || strstr(text, "//") ||
+			       !strncmp(text, "/run/netssi", strlen("/run/netssi"))
+		       ? NULL
+		       : parse_directory(s, text);
 }
 
 /* Returns [name, path]. */
@@ -215,8 +227,9 @@ static json_t *parse_capabilities(const struct setting *s, const char *text)
 #define DURATION                                                                                           \
 	parse_duration, "a duration from 100ms to 20d, such as 90s, or " UNLIMITED, MAY_BE_UNLIMITED, 100, \
 		20 * 86400000
-#define SIGNAL	parse_signal, "a signal that `kill -l` lists", 0, 1, 64
-#define COMMAND parse_text, "a shell command of 1 to 4096 bytes in UTF-8", REPEATS, 0, COMMAND_MAX
+#define SIGNAL	     parse_signal, "a signal that `kill -l` lists", 0, 1, 64
+#define COMMAND_TEXT "a shell command of 1 to 4096 bytes in UTF-8"
+#define COMMAND	     parse_text, COMMAND_TEXT, REPEATS, 0, COMMAND_MAX
 
 static const struct setting settings_table[] = {
 	{"memory-max", MEMORY},
@@ -237,18 +250,23 @@ static const struct setting settings_table[] = {
 	{"directory", parse_directory,
 	 "an absolute path, optionally with an octal mode, such as /run/app:750", REPEATS | NOT_IN_IMAGE, 0,
 	 PATH_MAX - 1},
+	{"runtime-directory", parse_runtime_directory,
+	 "a path below /run, optionally with an octal mode, such as /run/app:750", REPEATS | NOT_IN_IMAGE, 0,
+	 PATH_MAX - 1},
 	{"exclusive", parse_path, "the absolute path of a directory, without a final slash", REPEATS, 0,
 	 PATH_MAX - 1},
 	{"volume", parse_volume,
 	 "NAME:DIR once, with a name from `netctl volumes` and an absolute path; for a directory of the "
 	 "node, use --data or --mount",
 	 ONCE, 0, PATH_MAX - 1},
-	{"type", parse_type, "simple, notify or forking"},
+	{"type", parse_word, "simple, notify, notify-reload or forking"},
 	{"pid-file", parse_path, "the absolute path of a file", 0, 0, PATH_MAX - 1},
 	{"pre", COMMAND},
 	{"post", COMMAND},
 	{"reload", COMMAND},
 	{"stop", COMMAND},
+	{"post-stop", parse_text, COMMAND_TEXT, REPEATS | NOT_IN_IMAGE, 0, COMMAND_MAX},
+	{"kill-mode", parse_word, "mixed or control-group", NOT_IN_IMAGE},
 	{"reload-signal", SIGNAL},
 	{"stop-signal", SIGNAL},
 	{"start-timeout", DURATION},
@@ -294,7 +312,7 @@ const char *settings_conflict(json_t *settings, bool image)
 	bool forking = field_equals(settings, "type", "forking");
 	static char text[96];
 
-	if (!forking && json_object_get(settings, "pid-file"))
+	if (!forking && json_object_get(settings, "pid-file") && !json_object_get(settings, "replaces"))
 		return "--pid-file requires --type forking";
 	if (forking && image)
 		return "--type forking cannot be combined with --image; run the program in the foreground";

@@ -14,6 +14,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* No option sets these keys. */
+#define SETTING_UNIT "unit" /* the application is a service from `--unit` */
+#define SETTING_SANDBOX \
+	"sandbox" /* the start record has mounts, without which the application must not resume */
+
 /* The names of the resource limits in --ulimit, indexed by their numbers. */
 extern const char *const ulimit_names[];
 /* The names of the capabilities, indexed by their numbers and terminated by NULL. */

@@ -3,29 +3,86 @@
 
 #include <string.h>
 
+#include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remove_tree.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/unit_block.h"
+
+/* Sets *path and *mode to entry `i` of a directory option. Returns false after the last one. */
+static bool get_directory(const char *option, size_t i, const char **path, int *mode)
+{
+	return json_unpack(json_array_get(json_object_get(run.opts.settings, option), i), "[s i]", path,
+			   mode) == 0;
+}
+
+static int make_directories(const char *option)
+{
+	const char *path;
+	int mode, err = 0;
+
+	for (size_t i = 0; !err && get_directory(option, i, &path, &mode); i++)
+		if ((err = safe_path_make_owned(path, (mode_t)mode, run.opts.uid, run.opts.gid)) < 0)
+			run_say("error: --%s %s: %s; create it on this node", option, path, strerror(-err));
+	return err;
+}
+
+/* rm gets the parent as an fd, because a user may be able to replace a part of the path. */
+static void remove_runtime_directories(void)
+{
+	const char *path, *name;
+	char safe[NAME_MAX + 64];
+	int mode;
+
+	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++) {
+		_close_ int above = safe_path_above(path, &name, false);
+
+		if (above < 0 || faccessat(above, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0 ||
+		    unlinkat(above, name, AT_REMOVEDIR) == 0)
+			continue;
+		snprintf(safe, sizeof(safe), "/proc/%d/fd/%d/%s", getpid(), above, name);
+		remove_tree(safe);
+	}
+}
 
 /* The unit is stopped first, because systemd then removes its runtime directories. */
 int node_setup(void)
 {
-	json_t *directories = json_object_get(run.opts.settings, "directory");
-	const char *unit = field_string(run.opts.settings, "replaces"), *path;
-	int mode, err = unit ? unit_block(unit) : 0;
+	const char *unit = field_string(run.opts.settings, "replaces");
+	const int err = unit ? unit_block(unit) : 0;
 
 	if (err < 0) {
 		run_say("error: cannot stop and block %s: %s; see: systemctl status %s", unit, strerror(-err),
 			unit);
 		return err;
 	}
-	for (size_t i = 0; json_unpack(json_array_get(directories, i), "[s i]", &path, &mode) == 0; i++) {
-		err = safe_path_make_owned(path, (mode_t)mode, run.opts.uid, run.opts.gid);
-		if (err < 0) {
-			run_say("error: --directory %s: %s; create it on this node", path, strerror(-err));
-			return err;
-		}
-	}
-	return 0;
+	if (run.state ==
+	    RUN_STARTING) /* a node that the application has left, or that has crashed, may have files there */
+		remove_runtime_directories();
+	return make_directories("directory") ?: make_directories("runtime-directory");
+}
+
+void node_mark_packaged_data(void)
+{
+	if (field_true(run.opts.settings, SETTING_UNIT))
+		data_place_mark_packaged(run.opts.data);
+}
+
+void node_remove_pid_file(void)
+{
+	const char *path = field_string(run.opts.settings, "pid-file"), *name;
+	_close_ int dir = path ? safe_path_above(path, &name, false) : -1;
+
+	if (dir >= 0)
+		unlinkat(dir, name, 0);
+}
+
+void node_clean_up(void)
+{
+	if (field_true(run.opts.settings, SETTING_UNIT))
+		node_remove_pid_file();
+	remove_runtime_directories();
 }

@@ -5,5 +5,11 @@
 
 /* Returns 0, or -errno after printing an error. */
 int node_setup(void);
+/* The package of a unit expects its data directory on every node; see lib/appfiles/data_place.h. */
+void node_mark_packaged_data(void);
+/* The number in a stale PID file would soon be that of another process of the application. */
+void node_remove_pid_file(void);
+/* Removes the runtime directories and a unit's PID file when the application has exited on this node. */
+void node_clean_up(void);
 
 #endif

@@ -112,7 +112,7 @@ static void put_attributes(struct draft *d, pid_t pid)
 	struct rlimit limit;
 
 	for (int i = 0; i < RLIM_NLIMITS; i++)
-		if (prlimit(pid, i, NULL, &limit) == 0)
+		if (prlimit(pid, i, NULL, &limit) == 0 || (errno == EPERM && getrlimit(i, &limit) == 0))
 			put(d, "limit=%d %llu %llu", i, (unsigned long long)limit.rlim_cur,
 			    (unsigned long long)limit.rlim_max);
 	put_priorities(d, pid);
@@ -126,7 +126,7 @@ static void put_attributes(struct draft *d, pid_t pid)
 }
 
 /* The first entry of a key counts, except that all limits are applied in order. */
-static void put_own_attributes(struct draft *d, json_t *settings)
+static void put_own_attributes(struct draft *d, json_t *settings, pid_t pid)
 {
 	json_t *ulimits = json_object_get(settings, "ulimit");
 	json_int_t soft, hard;
@@ -140,7 +140,11 @@ static void put_own_attributes(struct draft *d, json_t *settings)
 		put(d, "oom=%d", (int)field_int(settings, "oom-score-adj"));
 	if (field_true(settings, "no-new-privileges"))
 		put(d, "no_new_privs=1");
-	put_attributes(d, 0);
+	if (pid) { /* ssi-init applies the privileges of a unit later */
+		put_line(d, "bounding_set", 0, "status", "CapBnd:\t");
+		put_line(d, "no_new_privs", 0, "status", "NoNewPrivs:\t");
+	}
+	put_attributes(d, pid);
 	for (size_t i = 0; !json_unpack(json_array_get(ulimits, i), "[i I I]", &resource, &soft, &hard); i++)
 		put(d, "limit=%d %llu %llu", resource, (unsigned long long)soft, (unsigned long long)hard);
 }
@@ -151,28 +155,52 @@ static void put_strings(struct draft *d, const char *key, json_t *list)
 		put(d, "%s=%s", key, json_string_value(json_array_get(list, i)));
 }
 
-int start_record_capture(struct run_opts *o)
+static void put_sandbox(struct draft *d, const struct unit_start *unit)
+{
+	const char *path;
+	json_t *content;
+
+	if (unit->mounts)
+		put(d, "mounts=%s", unit->mounts);
+	if (unit->confinement)
+		put(d, "confinement=%s", unit->confinement);
+	json_object_foreach(unit->credentials, path, content)
+		put(d, "credential=%s %s", json_string_value(content), path);
+}
+
+int start_record_capture_unit(struct run_opts *o, const struct unit_start *unit)
 {
 	struct draft d;
 	int err = draft_begin(&d, o);
 
 	if (err < 0)
 		return err;
-	put_command(&d, o->cmd);
-	for (char **variable = environ; *variable; variable++)
+	if (json_array_size(unit->cmd))
+		put_strings(&d, "arg", unit->cmd);
+	else
+		put_command(&d, o->cmd);
+	for (char **variable = environ; !unit->env && *variable; variable++)
 		put(&d, "env=%s", *variable);
-	if (o->user) { /* later variables replace earlier ones */
+	if (o->user)
 		put(&d, "groups=%s", o->groups);
+	if (o->user && !unit->env) { /* later variables replace earlier ones */
 		put(&d, "env=HOME=%s", o->home);
 		put(&d, "env=SHELL=%s", o->shell);
 		put(&d, "env=USER=%s", o->user);
 		put(&d, "env=LOGNAME=%s", o->user);
 	}
+	put_strings(&d, "env", unit->env);
 	put_strings(&d, "env", o->image_options.env_files);
 	put_strings(&d, "env", o->image_options.env);
-	put_own_attributes(&d, o->settings);
-	put_line(&d, "ignored", 0, "status", "SigIgn:\t");
+	put_own_attributes(&d, o->settings, unit->probe);
+	put_line(&d, "ignored", unit->probe, "status", "SigIgn:\t");
+	put_sandbox(&d, unit);
 	return draft_end(&d, o);
+}
+
+int start_record_capture(struct run_opts *o)
+{
+	return start_record_capture_unit(o, &(struct unit_start){0});
 }
 
 int start_record_capture_image(struct run_opts *o, const struct image_start *image)
@@ -191,7 +219,7 @@ int start_record_capture_image(struct run_opts *o, const struct image_start *ima
 	put(&d, "groups=%s", image->user.groups);
 	put_strings(&d, "arg", image->cmd);
 	put_strings(&d, "env", image->env);
-	put_own_attributes(&d, o->settings);
+	put_own_attributes(&d, o->settings, 0);
 	return draft_end(&d, o);
 }
 

@@ -20,10 +20,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/run/app/init_protocol.h"
 
 #define RECORD_FILE "start"
 #define GROUPS_MAX  1024
@@ -110,7 +112,7 @@ int start_record_adopt(char *text, size_t len, struct run_opts *o)
 	snprintf(o->cwd, sizeof(o->cwd), "%s", find("cwd"));
 	if (!*o->localhost)
 		snprintf(o->localhost, sizeof(o->localhost), "%s", find("home") ?: "");
-	return 0;
+	return sandbox_select(find("mounts"));
 }
 
 int start_record_read(int fd, struct run_opts *o)
@@ -192,6 +194,41 @@ void start_record_set_environment(void)
 	for_each_value(variable, "env") putenv(variable);
 	set_or_unset(NOTICE_ENV, notice);
 	set_or_unset("NOTIFY_SOCKET", notify);
+}
+
+void start_record_pass_sandbox(void)
+{
+	set_or_unset(INIT_MOUNTS, app_sandbox.text);
+	set_or_unset(INIT_CONFINEMENT, find("confinement"));
+}
+
+/* `entry` is "CONTENT PATH". Only root has had access to the parent of the directory so far. */
+static int write_credential(const struct run_opts *o, const char *entry)
+{
+	const char *path = strchrnul(entry, ' '), *name;
+	_close_ int dir = *path ? safe_path_above(path + 1, &name, true) : -EPROTO;
+	_close_ int fd = dir < 0 ? -1 : openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
+	const size_t size = (size_t)(path - entry) / 2;
+	_free_ unsigned char *content = must(malloc(size + 1));
+
+	if (fd < 0)
+		return dir < 0 ? dir : -errno;
+	for (size_t i = 0; i < size; i++)
+		content[i] = (unsigned char)strtoul((char[]){entry[2 * i], entry[2 * i + 1], 0}, NULL, 16);
+	if (write(fd, content, size) != (ssize_t)size)
+		return -ENOSPC;
+	return fchown(fd, o->uid, -1) < 0 || fchownat(dir, ".", o->uid, -1, 0) < 0 ||
+			       fchmodat(dir, ".", 0500, 0) < 0
+		       ? -errno
+		       : 0;
+}
+
+int start_record_write_credentials(const struct run_opts *o)
+{
+	int err = 0;
+
+	for_each_value(entry, "credential") err = err ?: write_credential(o, entry);
+	return err;
 }
 
 static void set_limit(const char *text, bool warn)

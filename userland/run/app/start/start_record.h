@@ -30,7 +30,7 @@ bool start_record_is_uncertain(void);
 /* Returns the description of the application's image as JSON text, or NULL. */
 const char *start_record_image(void);
 
-/* Replaces the record with `text`, which it takes over, and copies the command, directory and user to `o`. */
+/* Replaces the record with `text`, which it takes over. Copies the command, directory and user to `o`, and selects the sandbox. */
 int start_record_adopt(char *text, size_t len, struct run_opts *o);
 /* Like start_record_adopt(), with the contents of the file `fd`. */
 int start_record_read(int fd, struct run_opts *o);
@@ -48,13 +48,28 @@ void start_record_set_environment(void);
  * this node cannot grant are reported on stderr.
  */
 void start_record_set_attributes(bool warn);
+/* Sets the variables with which ssi-init applies the sandbox, or removes them. */
+void start_record_pass_sandbox(void);
+/* Writes the unit's credentials into the private directory of the sandbox. Returns 0 or -errno. */
+int start_record_write_credentials(const struct run_opts *o);
 /* Changes to the application's directory. Call it as root. Returns 0 or -errno. */
 int start_record_enter_directory(const struct run_opts *o);
 
 /* ---- start_capture.c: creation ---- */
 
+/* What systemd has computed for a unit; see run/unit/probe.h. */
+struct unit_start {
+	pid_t probe;	     /* a process with the unit's limits and attributes */
+	json_t *cmd, *env;   /* arrays of strings */
+	json_t *credentials; /* {PATH: content in hexadecimal} */
+	char *mounts;	     /* see lib/kernel/sandbox.h */
+	char *confinement;   /* see INIT_CONFINEMENT; NULL without a sandbox */
+};
+
 /* Records this process as the start of the application. Call before changing any signal disposition. */
 int start_record_capture(struct run_opts *o);
+/* Like start_record_capture(), but the process provides only what the unit does not. */
+int start_record_capture_unit(struct run_opts *o, const struct unit_start *unit);
 /* Like start_record_capture(), with the command, environment and user of an image. */
 int start_record_capture_image(struct run_opts *o, const struct image_start *image);
 /*

@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --kill-mode --post-stop --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -45,7 +45,10 @@ complete -c ssi-run -l capabilities -x -d 'ambient capabilities'
 complete -c ssi-run -l umask -x -d 'file mode creation mask'
 complete -c ssi-run -l nice -x -d 'nice value'
 complete -c ssi-run -l oom-score-adj -x -d 'OOM score adjustment'
-complete -c ssi-run -l type -x -a 'simple notify forking' -d 'when the program is ready'
+complete -c ssi-run -l type -x -a 'simple notify notify-reload forking' -d 'when the program is ready'
+complete -c ssi-run -l kill-mode -x -a 'mixed control-group' -d 'processes that get the stop signal'
+complete -c ssi-run -l runtime-directory -x -d 'directory to create, and to remove after the exit'
+complete -c ssi-run -l post-stop -x -d 'command after the exit'
 complete -c ssi-run -l pid-file -x -d 'PID file of a forking daemon'
 complete -c ssi-run -l exclusive -r -d 'directory on shared storage whose locks are handed over'
 complete -c ssi-run -l directory -x -d 'directory to create on each node'

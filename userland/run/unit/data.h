@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Decides which directories have a unit's data. StateDirectory= counts as it is. Everything else is taken from the
+ * running server. The list of packages (lib/util/packaged.h) only tells that a server has data, and where to expect it.
+ */
+#ifndef SSI_RUN_UNIT_DATA_H
+#define SSI_RUN_UNIT_DATA_H
+
+#include "userland/run/unit/properties.h"
+
+struct unit_data {
+	json_t *dirs;	 /* {PATH: true} for --data */
+	json_t *unclear; /* the same, for directories that the server uses and that may or may not have data */
+	json_t *named;	 /* see observe.h; NULL if the server was not seen running */
+	bool is_unknown; /* a database has not shown where its data is */
+};
+
+/* `request` is that of lib/proto/unit.h. If a database is not running, its directory is assumed. */
+void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata);
+void unit_data_free(struct unit_data *d);
+
+#endif

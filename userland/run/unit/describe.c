@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: GPL-2.0
+/* `ssi-run --describe-unit`; see lib/proto/unit.h. */
+#include "userland/run/unit/unit.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <systemd/sd-daemon.h>
+
+#include "userland/lib/proto/unit.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
+#include "userland/lib/util/table.h"
+#include "userland/run/base/unit_block.h"
+#include "userland/run/unit/data.h"
+#include "userland/run/unit/facts.h"
+#include "userland/run/unit/observe.h"
+#include "userland/run/unit/probe.h"
+#include "userland/run/unit/translate.h"
+
+#define LOGROTATE_DIR "/etc/logrotate.d/"
+#define DATA_REMEDY                                                                                     \
+	"name its data directory with --data DIR, or give " UNIT_NO_DATA " if no file must follow the " \
+	"service"
+
+#define add_note(description, ...) \
+	json_array_append_new(json_object_get(description, "notes"), json_sprintf(__VA_ARGS__))
+
+static json_t *failure(json_t *error, const char *remedy)
+{
+	return json_pack("{so ss}", "error", error, "remedy", remedy);
+}
+
+/* The caller frees the text. */
+static char *list_keys(json_t *set)
+{
+	json_auto_t *list = json_array();
+	const char *key;
+	json_t *unused;
+
+	json_object_foreach(set, key, unused) json_array_append_new(list, json_string(key));
+	return must(table_text(list, 0));
+}
+
+/* The PID in such a file is not that of the node. The proxy of the unit covers systemctl and the init script. */
+static void note_log_rotation(json_t *description, const char *unit, const char *service)
+{
+	char name[NAME_MAX + 1];
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(unit, "@"), unit);
+	if (!strchr(unit, '@'))
+		*strrchr(name, '.') = '\0';
+	dir_each(e, opendir(LOGROTATE_DIR)) {
+		_close_ int fd = openat(e.dir, e.name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+		char text[16384] = "";
+
+		if (read(fd, text, sizeof(text) - 1) > 0 && (strstr(e.name, name) || strstr(text, name)) &&
+		    fnmatch("*rotate*@(kill *pid|pid*kill |reopenlogs|systemctl kill)*", text,
+			    FNM_EXTMATCH) == 0)
+			add_note(description,
+				 LOGROTATE_DIR "%s sends a signal that does not reach the service; make it "
+					       "run `netctl signal %s SIGNAL`",
+				 e.name, service);
+	}
+}
+
+/* Nodes of release 0.3 run no probe, so the definition has the environment. */
+static void store_environment(json_t *description, const struct unit_probe *probe)
+{
+	json_t *env = json_object_get(json_object_get(description, "unit"), "env"), *variable;
+	size_t i;
+
+	json_array_foreach(probe->start.env, i, variable)
+	{
+		const char *text = json_string_value(variable);
+
+		json_object_setn_new(env, text, strcspn(text, "="), json_string(strchr(text, '=') + 1));
+	}
+	json_object_del(env, "INVOCATION_ID");
+	json_object_del(env, "CREDENTIALS_DIRECTORY");
+	add_note(description, "some nodes have an older release, so the environment is read only now and the "
+			      "sandbox is left "
+			      "out; add the service again after the upgrade");
+}
+
+static json_t *find_configuration(const struct unit_data *data, const struct unit_probe *probe)
+{
+	json_auto_t *named = data->named ? json_copy(data->named) : json_object();
+	json_t *word;
+	size_t i;
+
+	json_array_foreach(probe->start.cmd, i, word) unit_collect_paths(named, json_string_value(word));
+	json_array_foreach(probe->start.env, i, word) unit_collect_paths(named, json_string_value(word));
+	return unit_configuration_paths(named, data->dirs);
+}
+
+static json_t *translate(struct unit_source *u, json_t *request, const struct unit_probe *probe,
+			 struct translation_terms terms)
+{
+	const bool is_decided = json_object_get(request, "given") || json_object_get(request, "kept");
+	const bool must_ask = !is_decided && !field_true(request, "confirms") &&
+			      !field_true(request, "shares");
+	_cleanup_(unit_data_free) struct unit_data data;
+	_free_ char *unclear = NULL;
+	json_t *description;
+
+	unit_data_find(&data, u, request, unit_probe_variable(probe, "PGDATA"));
+	unclear = list_keys(data.unclear);
+	if (data.is_unknown && must_ask)
+		return failure(json_string("the server does not show where its data is"), DATA_REMEDY);
+	if (json_object_size(data.unclear) && must_ask)
+		return failure(json_sprintf("the server uses %s, which may have its data", unclear),
+			       DATA_REMEDY);
+	terms.data = data.dirs;
+	description = unit_translate(u, &terms);
+	if (json_object_size(data.unclear) && !terms.has_no_data)
+		add_note(description,
+			 "the server also uses %s, which does not follow the service; if it has data, use "
+			 "--data",
+			 unclear);
+	if (data.is_unknown)
+		add_note(description, "the server does not show where its data is; check the directory, and "
+				      "correct it with --data");
+	json_object_set_new(description, "is_assumed", json_boolean(!is_decided && !data.named));
+	if (terms.probes)
+		json_object_set_new(description, "paths", find_configuration(&data, probe));
+	else
+		store_environment(description, probe);
+	note_log_rotation(description, field_text(u->state, "Id"), field_text(request, "service"));
+	return description;
+}
+
+/* A unit that cannot start is refused here, before anything has been stopped. */
+static json_t *probe_and_translate(struct unit_source *u, json_t *request)
+{
+	json_t *given = json_object_get(request, "given");
+	const struct translation_terms terms = {.probes = field_true(request, "probes"),
+						.sandbox = field_true(request, "probes") &&
+							   !field_true(request, "no_sandbox"),
+						.has_no_data = given && !json_array_size(given)};
+	json_auto_t *command = unit_command_words(u->settings);
+	_unit_probe_ probe;
+
+	if (unit_probe_run(&probe, u,
+			   &(struct probe_terms){field_text(u->settings, "User"),
+						 field_text(u->settings, "Group"), command,
+						 .sandbox = terms.sandbox}) < 0)
+		return failure(json_string(probe.error), "correct the unit");
+	return translate(u, request, &probe, terms);
+}
+
+static json_t *describe(const char *unit, json_t *request)
+{
+	_unit_source_ u = {0};
+	json_t *description;
+	int err;
+
+	if (sd_booted() <= 0)
+		return failure(json_string("systemd is not running"), "specify the command instead");
+	err = unit_source_open(&u, unit);
+	if (err < 0)
+		return failure(json_sprintf("systemd cannot load the unit: %s", strerror(-err)),
+			       u.state ? "check that /run is not full"
+				       : "name a service, and for a template an instance such as "
+					 "postgresql@17-main");
+	description = unit_refusal(&u)
+			      ?: field_true(request, "all") ? json_object()
+							    : probe_and_translate(&u, request);
+	if (json_object_get(description, "error"))
+		return description;
+	json_object_update_new(
+		description,
+		json_pack("{so sb so}", "facts",
+			  unit_facts(u.settings, u.files,
+				     json_object_get(field_true(request, "all") ? request : description,
+						     "paths")),
+			  "active", !u.is_blocked && field_equals(u.state, "ActiveState", "active"),
+			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
+	return description;
+}
+
+int unit_describe_main(const char *name)
+{
+	json_auto_t *request = isatty(STDIN_FILENO) ? NULL : json_loadfd(STDIN_FILENO, 0, NULL),
+		    *description = NULL;
+	char unit[NAME_MAX + 16];
+
+	snprintf(unit, sizeof(unit), "%.255s%s", name,
+		 strcmp(strrchr(name, '.') ?: "", ".service") ? ".service" : "");
+	description = describe(unit, request);
+	print_json(stdout, description, false);
+	return print_finish(0, 1);
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Derives the rules of lib/kernel/sandbox.h from the differences between the mounts of the probe and of the node. */
+#ifndef SSI_RUN_UNIT_PROBE_MOUNTS_H
+#define SSI_RUN_UNIT_PROBE_MOUNTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define PROBE_CREDENTIALS "/run/credentials"
+
+/* `writable` is an array of paths, or NULL. Sets *text, to NULL if there is no difference. Returns 0 or -errno. */
+int probe_read_mounts(pid_t probe, json_t *writable, bool has_credentials, char **text);
+
+#endif

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Runs the probe for one start of a service. */
+#include "userland/run/base/unit_block.h"
+#include "userland/run/unit/unit.h"
+
+#include <errno.h>
+
+#include "userland/lib/proto/unit.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/run/app/init_protocol.h"
+#include "userland/run/app/options/settings.h"
+#include "userland/run/app/options/volume_option.h"
+#include "userland/run/unit/probe.h"
+
+/* The operator's options say where the program writes. */
+static json_t *writable_paths(const struct run_opts *o)
+{
+	static const char *const options[] = {"directory", "runtime-directory", "exclusive"};
+	json_t *paths = json_pack("[s*]", volume_option_place(o)), *value;
+	size_t i;
+
+	for (int d = 0; d < o->n_data; d++)
+		json_array_append_new(paths, json_string(o->data[d]));
+	for (size_t k = 0; k < sizeof(options) / sizeof(*options); k++)
+		json_array_foreach(json_object_get(o->settings, options[k]), i, value)
+			json_array_append(paths, json_array_get(value, 0) ?: value);
+	return paths;
+}
+
+/* The unit's commands precede those of the operator, who has not written them for the sandbox. */
+static void confine_commands(json_t *settings, json_t *unit_options, const char *option)
+{
+	json_t *commands = json_object_get(settings, option + strlen("--")), *word;
+	size_t i, n = 0;
+
+	json_array_foreach(unit_options, i, word)
+	{
+		const char *command = json_string_value(json_array_get(commands, n));
+
+		if (!command || strcmp(json_string_value(word) ?: "", option))
+			continue;
+		if (*command != INIT_AS_ROOT)
+			json_array_set_new(commands, n, json_sprintf("%c%s", INIT_CONFINED, command));
+		n++;
+	}
+}
+
+static int record_probe(struct run_opts *o, const struct unit_probe *probe, json_t *unit)
+{
+	static const char *const options[] = {"--pre", "--post", "--reload", "--stop", "--post-stop"};
+	const int err = start_record_capture_unit(o, &probe->start);
+
+	if (err < 0)
+		log_err("cannot record how the unit is started: %s", strerror(-err));
+	if (probe->start.mounts)
+		json_object_set_new(o->settings, SETTING_SANDBOX, json_true());
+	for (size_t i = 0; probe->start.confinement && i < sizeof(options) / sizeof(*options); i++)
+		confine_commands(o->settings, json_object_get(unit, "options"), options[i]);
+	return err;
+}
+
+int unit_capture_start(struct run_opts *o, json_t *definition)
+{
+	json_t *unit = json_object_get(definition, "unit");
+	json_auto_t *writable = writable_paths(o);
+	char group[16];
+	const struct probe_terms terms = {.user = o->user ?: "",
+					  .group = o->user ? group : "",
+					  .command = json_array_size(json_object_get(definition, "command"))
+							     ? NULL
+							     : json_object_get(unit, "command"),
+					  .writable = writable,
+					  .sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
+					  .shares_ipc = o->ipc_host};
+	_unit_source_ u;
+	_unit_probe_ probe = {0};
+	int err = unit_source_open(&u, field_text(unit, "name"));
+
+	snprintf(group, sizeof(group), "%u", o->gid);
+	if (err || !u.reply) {
+		log_err("cannot read %s: %s; install or unmask it on this node", field_text(unit, "name"),
+			strerror(err ? -err : ENOENT));
+		return err ?: -ENOENT;
+	}
+	unit_block(field_text(
+		unit,
+		"name")); /* a unit that stops removes the probe's directories; node_setup() reports errors */
+	err = unit_probe_run(&probe, &u, &terms);
+	if (err < 0)
+		log_err("%s", probe.error);
+	return err ?: record_probe(o, &probe, unit);
+}

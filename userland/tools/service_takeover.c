@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/tools/service_takeover.h"
+
+#include <unistd.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/unit.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
+#include "userland/tools/service_request.h"
+#include "userland/tools/service_text.h"
+#include "userland/tools/service_unit.h"
+
+#define POLL_US	  100000
+#define PROBATION 15 /* polls during which a server that does not report its readiness must keep running */
+
+static json_t *unit_of(json_t *request)
+{
+	return json_object_get(json_object_get(request, "definition"), "unit");
+}
+
+/* Returns the first row of the result, or NULL after an error, which is not printed. Steals `args`. */
+static json_t *call_silently(const char *cmd, json_t *args)
+{
+	json_auto_t *answer = NULL, *owned = args;
+
+	netdclient_call(cmd, args, NULL, NULL, &answer);
+	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
+}
+
+/* Returns the service, or NULL if another command has changed it. */
+static json_t *read_own_service(json_t *request)
+{
+	json_auto_t *row =
+		call_silently("services", json_pack("{ss sb sb}", "name", field_text(request, "name"),
+						    "given", 1, "secrets", 1));
+	json_t *definition = json_object_get(row, "definition");
+
+	json_object_del(definition, "instances");
+	return field_int(row, "wanted") && json_equal(definition, json_object_get(request, "definition"))
+		       ? json_incref(row)
+		       : NULL;
+}
+
+/* Returns the last exit of a service that fails just after its start, or NULL. */
+static json_t *await_early_exit(json_t *request)
+{
+	json_int_t restarts = -1;
+
+	for (int i = 0; i < PROBATION && !field_contains(unit_of(request), "options", "--type"); i++) {
+		json_auto_t *row = read_own_service(request);
+
+		if (!row)
+			break;
+		restarts = restarts >= 0 ? restarts : field_int(row, "restarts");
+		if (field_int(row, "restarts") > restarts || field_equals(row, "state", "failing"))
+			return json_incref(json_object_get(
+				       json_array_get(json_object_get(row, "instances"), 0), "last_exit"))
+				       ?: json_object();
+		usleep(POLL_US);
+	}
+	return NULL;
+}
+
+/* ---- a unit that runs nowhere ---- */
+
+bool service_takeover_awaits_start(const struct netctl *c, json_t *request)
+{
+	return !c->take && !field_true(request, "no_wait") && !field_true(request, "stopped");
+}
+
+static bool starts_service(json_t *request, bool watches)
+{
+	json_auto_t *row = call_silently("service-add", json_incref(request));
+	json_auto_t *early_exit = row && watches ? await_early_exit(request) : NULL;
+
+	service_warn_of_kills(row);
+	return row && !early_exit;
+}
+
+/* The rollback keeps the operator's last definition as the one to return to. */
+static void withdraw_attempt(json_t *request, json_t *old)
+{
+	if (old)
+		json_decref(call_silently("service-rollback",
+					  json_pack("{ss sb}", "name", field_text(request, "name"), "no_wait",
+						    true)));
+}
+
+static bool starts_without_sandbox(struct netctl *c, json_t *request, json_t *old)
+{
+	json_auto_t *row = read_own_service(request), *plain = json_deep_copy(request);
+
+	json_array_append_new(json_object_get(json_object_get(plain, "definition"), "options"),
+			      json_string(UNIT_NO_SANDBOX));
+	json_object_set(plain, "is_revision", json_true());
+	if (!row || service_request_complete(c, plain, row) != EXIT_OK)
+		return false;
+	withdraw_attempt(request, old);
+	if (!starts_service(plain, true)) {
+		withdraw_attempt(plain, old);
+		return false;
+	}
+	fprintf(stderr,
+		"warning: %s: the server does not start in the unit's sandbox, so the service "
+		"has " UNIT_NO_SANDBOX "; `journalctl -t %s` shows the failure\n",
+		field_text(unit_of(request), "name"), field_text(request, "name"));
+	json_object_set(request, "definition", json_object_get(plain, "definition"));
+	return true;
+}
+
+static void confirm_data(struct netctl *c, json_t *request)
+{
+	json_auto_t *row = read_own_service(request), *revised = json_deep_copy(request);
+	json_t *definition = json_object_get(revised, "definition");
+	_free_ char *dirs = NULL;
+
+	json_object_update_new(revised, json_pack("{sb sb}", "is_revision", true, "confirms", true));
+	if (!row || service_request_complete(c, revised, row) != EXIT_OK || field_true(revised, "is_assumed"))
+		return;
+	service_unit_print_notes(definition);
+	if (json_equal(definition, json_object_get(request, "definition")))
+		return;
+	dirs = table_text(json_object_get(definition, "data"), 0);
+	fprintf(stderr,
+		"note: %s: the running server has its data in %s, so the service restarts with that as "
+		"--data\n",
+		field_text(unit_of(request), "name"), dirs);
+	json_object_set(request, "definition", definition);
+}
+
+bool service_takeover_try(struct netctl *c, json_t *request, json_t *old)
+{
+	const bool gains_sandbox = json_array_size(json_object_get(unit_of(request), "sandbox")) &&
+				   !json_array_size(json_object_get(json_object_get(old, "unit"), "sandbox"));
+	const bool is_assumed = field_true(request, "is_assumed");
+
+	if (!service_takeover_awaits_start(c, request) || json_object_get(request, "takeover") ||
+	    (!gains_sandbox && !is_assumed))
+		return false;
+	netctl_slow(c, "netctl: waiting for service %s ...", field_text(request, "name"));
+	if ((starts_service(request, gains_sandbox) ||
+	     (gains_sandbox && starts_without_sandbox(c, request, old))) &&
+	    is_assumed)
+		confirm_data(c, request);
+	return true;
+}
+
+/* ---- a unit that was running ---- */
+
+static int watch_service(json_t *request)
+{
+	json_auto_t *last = await_early_exit(request);
+	const char *output = field_text(last, "output");
+
+	return !last ? EXIT_OK
+		     : print_error(EXIT_FAILED, "see `journalctl -t NAME` on that node", "service %s %s%s%s",
+				   field_text(request, "name"), field_string(last, "text") ?: "has failed",
+				   *output ? ": " : "",
+				   strrchr(output, '\n') ? strrchr(output, '\n') + 1 : output);
+}
+
+static void undo_takeover(struct netctl *c, json_t *request)
+{
+	json_t *takeover = json_object_get(request, "takeover"), *node;
+	const char *unit = field_text(unit_of(request), "name");
+	json_auto_t *removed = NULL;
+	size_t i;
+
+	netctl_slow(c, "netctl: undoing the takeover of %s ...", unit);
+	netctl_request(c, field_true(takeover, "is_new") ? "service-del" : "service-rollback",
+		       json_pack("{ss}", "name", field_text(request, "name")), NULL, &removed);
+	json_array_foreach(json_object_get(takeover, "nodes"), i, node)
+	{
+		json_auto_t *answer = NULL;
+
+		if (netctl_request(c, "unit-resume", json_pack("{ss sO}", "unit", unit, "node", node), NULL,
+				   &answer) == EXIT_OK)
+			fprintf(stderr, "note: the change was undone, and %s runs on %s again\n", unit,
+				json_string_value(node));
+	}
+	if (json_array_size(json_object_get(unit_of(request), "sandbox")))
+		fprintf(stderr, "note: if the unit's sandbox is the cause, use " UNIT_NO_SANDBOX "\n");
+}
+
+int service_takeover_finish(struct netctl *c, json_t *request, int result)
+{
+	json_auto_t *row = NULL;
+
+	if (!json_object_get(request, "takeover") || field_true(request, "no_wait"))
+		return result;
+	result = result ?: watch_service(request);
+	if (result == EXIT_FAILED && (row = read_own_service(request)))
+		undo_takeover(c, request);
+	return result;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* The steps of `service add --unit` that depend on how the service starts. `request` has the arguments of service-add. */
+#ifndef SSI_SERVICE_TAKEOVER_H
+#define SSI_SERVICE_TAKEOVER_H
+
+#include "userland/tools/netctl.h"
+
+/* Returns false if the command does not see the first start, so that service_takeover_try() does nothing. */
+bool service_takeover_awaits_start(const struct netctl *c, json_t *request);
+/*
+ * If the unit runs nowhere, nothing is known about it yet. This then stores the definition and revises it: it leaves out a
+ * sandbox in which the server does not start, and takes the data directories from the running server. The caller sends
+ * the request afterwards in any case. `old` is the previous definition, or NULL. Returns true if the service has changed.
+ */
+bool service_takeover_try(struct netctl *c, json_t *request, json_t *old);
+/*
+ * `result` is the exit status of the request. If it has stopped a running unit and the service has failed, this undoes the
+ * change and starts the unit again. Returns the exit status.
+ */
+int service_takeover_finish(struct netctl *c, json_t *request, int result);
+
+#endif

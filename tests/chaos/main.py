@@ -18,7 +18,7 @@ from invariants import Auditor
 from journal import Broken, Journal
 from leaks import Leaks
 from observer import Observer
-from workloads import VOLUME_WORKLOADS, WORKLOADS
+from workloads import GUEST_WORKLOADS, WORKLOADS
 from world import HOME, World
 
 OPERATORS = 3
@@ -49,7 +49,7 @@ def parse_options():
         help="omit these workloads, clients, actions or faults")
     add("--only", type=patterns, default=[], metavar="PATTERNS", help="omit the others of the same kind")
     add("--expiry", action="store_true", help="also wait for the state of closed connections to expire")
-    add("--volumes", action="store_true", help="add a service on a volume")
+    add("--guests", action="store_true", help="add a service on a volume and a packaged unit")
     add("--keep-going", action="store_true", help="continue after a round with violations")
     return parser.parse_intermixed_args()
 
@@ -76,7 +76,7 @@ class Run:
         self.options, self.rng = options, random.Random(options.seed + SHARD_SEEDS * (options.shard - 1))
         self.journal = Journal(os.environ["NETDIR"] + "/chaos.log")
         self.cluster = Cluster(self.journal, options.nodes, options.patience)
-        workloads = select(options, WORKLOADS + (VOLUME_WORKLOADS if options.volumes else []))
+        workloads = select(options, WORKLOADS + (GUEST_WORKLOADS if options.guests else []))
         self.world = World(self.cluster, workloads, Observer(self.cluster), options.user)
         self.world.never_restarted = HOME if options.shard % 2 == 0 else None
         self.fault_deck = []

@@ -144,6 +144,28 @@ class Mirrored(Service):
             world.cluster.must_on(HOME, "netctl", "volume", "del", self.name, "--yes")
 
 
+class Packaged(Service):
+    """Is taken over from a unit, and must be in that unit's sandbox at every audit."""
+    SANDBOX = ["ProtectSystem=strict", "ReadWritePaths=/share/beats", "PrivateTmp=yes", "SystemCallFilter=~@swap"]
+
+    def prepare(self, world):
+        super().prepare(world)
+        lines = ["[Service]", f"User={world.user}", "ExecStart=" + " ".join(self.command), *self.SANDBOX]
+        for node in world.nodes:
+            world.cluster.must_on(node, "sh", "-c", 'printf "%s\\n" "$@" >$0 && sync -f $0',
+                                  f"/etc/systemd/system/{self.name}.service", *lines)
+
+    def arguments(self, world):
+        return ["--unit", self.name, "--no-data"]
+
+    def maintain(self, world):
+        node = world.locate().get(self.name)
+        mounts = node and world.cluster.on(node, "sh", "-c", 'findmnt -N $(pgrep -of "^$0") -no VFS-OPTIONS /',
+                                           " ".join(self.command))
+        if mounts and not mounts.out.startswith("ro"):
+            world.journal.violation(f"sandbox lost ({self.name})", f"/ is {mounts.out} on {node}")
+
+
 class Container(Workload):
     volatile = True
 
@@ -207,8 +229,9 @@ WORKLOADS = [
           relayed("proxy", 8080, {route: f"/{route}/direct" for route in ROUTES}), "/run/proxy"),
 ]
 
-# These need DRBD, and thus guests.
-VOLUME_WORKLOADS = [
+# These need DRBD or systemd, and thus guests.
+GUEST_WORKLOADS = [
+    Packaged("packaged", "n3", 2, server("packaged"), kept_and_new("packaged", "echo", servers.PACKAGED_PORT)),
     Mirrored("mirrored", "n2", 3, ["--volume", "mirrored:/var/lib/mirrored", "--", *REDIS, "--port", "6382", "--dir",
                                    "/var/lib/mirrored", *DURABLE], [Clients("mirrored-kept", "counter", 6382, 0.15, True)]),
 ]

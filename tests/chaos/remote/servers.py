@@ -12,7 +12,7 @@ import sys
 import time
 
 BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
-LARGE_PORT = 7006
+LARGE_PORT, PACKAGED_PORT = 7006, 7007
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
 SLOWDOWN = 10 if os.path.exists("/usr/local/lib/netssi-guest") else 1  # wakeups are expensive in an emulated guest
 HEARTBEAT_SECONDS = 0.1 * SLOWDOWN
@@ -191,7 +191,8 @@ def main(role, name):
         spawn(submit_requests)
         listen(("", LARGE_PORT), b"\n", stamp)
     else:
-        listen(("", {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT}[role]), b"\n", stamp)
+        ports = {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT, "packaged": PACKAGED_PORT}
+        listen(("", ports[role]), b"\n", stamp)
     heartbeats(name)
 
 

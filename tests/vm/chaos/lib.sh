@@ -7,12 +7,12 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 parts sockets data
 export NETDIR=$VMDIR
-declare -A WORKLOADS=([sockets]=back,front,proxy,udp [data]=db,mirrored,standby,large)
+declare -A WORKLOADS=([sockets]=back,front,proxy,udp,packaged [data]=db,mirrored,standby,large)
 
 chaos_in_guests()
 {
 	local node
-	chaos 3 "$@" --rate 0.05 --user nobody --volumes --patience 120 --only "${WORKLOADS[${PARTS[0]}]},*-kept,*-new"
+	chaos 3 "$@" --rate 0.05 --user nobody --guests --patience 120 --only "${WORKLOADS[${PARTS[0]}]},*-kept,*-new"
 	for node in n1 n2 n3; do
 		assert on $node test -d /sys/module/ssi_core
 	done

@@ -8,7 +8,7 @@ import re
 import stat
 import sys
 
-STATUS = "Umask Uid Gid Groups SigIgn CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs Cpus_allowed_list".split()
+STATUS = "Umask Uid Gid Groups CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs Cpus_allowed_list".split()
 # The first group describes the manager, and the second one netssi's library.
 OWN_VARIABLES = re.compile(r"(INVOCATION_ID|JOURNAL_STREAM|SYSTEMD_EXEC_PID|MEMORY_PRESSURE_\w+|NOTIFY_SOCKET)=|NETSSI_")
 SET_BY_SERVERS = re.compile(r"(HAPROXY_PROCESSES|PG_GRANDPARENT_PID)=")
@@ -55,7 +55,9 @@ def describe_path(path):
 
 
 for line in read("status").splitlines():
-    if line.split(":")[0] in STATUS:
+    if line.startswith("SigIgn:"):  # glibc reserves signals 32 and 33, and its posix_spawn() leaves them ignored
+        print("SigIgn", hex(int(line.split()[1], 16) & ~(3 << 31)))
+    elif line.split(":")[0] in STATUS:
         print(line)
 print(read("limits"), "oom", read("oom_score_adj"), "personality", read("personality"), end="")
 print("priority", os.getpriority(os.PRIO_PROCESS, pid), os.sched_getscheduler(pid))

@@ -326,7 +326,7 @@ static int take_start_record(void)
 	if (*run.opts.image_options.reference)
 		return app_image_capture();
 	if (service_probed_definition())
-		return unit_capture_start(&run.opts, service_probed_definition());
+		return unit_capture_start(&run.opts, service_probed_definition(), false);
 	err = run.opts.again ? start_record_read(0, &run.opts) : start_record_capture(&run.opts);
 	if (err < 0)
 		log_err("%s: cannot record how the application is started: %s%s", run.opts.name,

@@ -144,7 +144,7 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 	if (result != OPTS_RUN)
 		return result;
 	if (service_probed_definition())
-		return unit_capture_start(o, definition) < 0 ? OPTS_ERROR : OPTS_DONE;
+		return unit_capture_start(o, definition, true) < 0 ? OPTS_ERROR : OPTS_DONE;
 	return *o->image_options.reference && image_describe(&o->image_options, o->user, o->cmd, &unused) < 0
 		       ? OPTS_ERROR
 		       : OPTS_DONE;

@@ -195,3 +195,22 @@ int service_takeover_finish(struct netctl *c, json_t *request, int result)
 		undo_takeover(c, request);
 	return result;
 }
+
+/* ---- a service that has been deleted ---- */
+
+void service_takeover_give_back(const struct netctl *c, json_t *row)
+{
+	const char *unit = field_string(unit_of(row), "name"),
+		   *other = unit ? service_unit_other_user(c, unit, field_text(row, "service")) : NULL;
+
+	if (other)
+		fprintf(stderr, "note: %s stays blocked, because service %s also runs it\n", unit, other);
+	if (!unit || other)
+		return;
+	json_decref(call_silently("unit-await-free", json_pack("{ss}", "unit", unit)));
+	if (field_string(row, "data_node"))
+		fprintf(stderr,
+			"note: the data of %s is on %s; start the unit there, and disable it on the other "
+			"nodes\n",
+			unit, field_text(row, "data_node"));
+}

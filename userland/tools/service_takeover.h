@@ -18,5 +18,7 @@ bool service_takeover_try(struct netctl *c, json_t *request, json_t *old);
  * change and starts the unit again. Returns the exit status.
  */
 int service_takeover_finish(struct netctl *c, json_t *request, int result);
+/* Waits until the nodes have unblocked the unit of a deleted service, and says where its data is. `row` is from `services`. */
+void service_takeover_give_back(const struct netctl *c, json_t *row);
 
 #endif

@@ -111,6 +111,8 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 				   field_text(args, "unit"), field_text(description, "error"));
 	json_object_set(definition, "unit", json_object_get(description, "unit"));
 	json_object_set(args, "is_assumed", json_object_get(description, "is_assumed"));
+	if (field_true(description, "is_assumed") && !row) /* its data, if it has any, is expected here */
+		json_object_set(args, "examined_on", json_object_get(local, "node"));
 	if (!field_true(json_object_get(description, "unit"), "probe"))
 		remove_unit_options(json_object_get(definition, "options"));
 	return EXIT_OK;
@@ -250,6 +252,39 @@ void service_unit_print_notes(json_t *definition)
 	}
 }
 
+const char *service_unit_other_user(const struct netctl *c, const char *unit, const char *service)
+{
+	static json_t *rows;
+	json_t *row;
+	size_t i;
+
+	json_decref(take_ptr(rows));
+	query(c, "services", json_pack("{sb}", "given", true), &rows);
+	json_array_foreach(rows, i, row)
+	{
+		if (has_unit(json_object_get(row, "definition"), unit) &&
+		    !field_equals(row, "service", service))
+			return field_text(row, "service");
+	}
+	return NULL;
+}
+
+static void print_rival_notes(const struct netctl *c, json_t *args, const char *unit)
+{
+	json_t *active = json_object_get(json_object_get(args, "takeover"), "nodes");
+	const char *other = service_unit_other_user(c, unit, field_text(args, "name"));
+	_free_ char *names = table_text(active, 0);
+
+	if (other)
+		print_note(unit, "service %s also runs this unit", other);
+	if (json_array_size(active) > 1 &&
+	    json_array_size(json_object_get(json_object_get(args, "definition"), "data")))
+		print_note(unit,
+			   "it runs on %s, each with its own data; the service uses only that of its first "
+			   "node, and any other becomes DIR.before when the service arrives there",
+			   names);
+}
+
 static void print_notes(struct netctl *c, json_t *definition, json_t *answers, const char *nodes)
 {
 	const char *unit = field_text(json_object_get(definition, "unit"), "name");
@@ -325,6 +360,7 @@ int service_unit_take(struct netctl *c, json_t *args, bool is_new)
 	if (r != EXIT_OK || c->take_args)
 		return r;
 	print_notes(c, definition, answers, nodes);
+	print_rival_notes(c, args, unit);
 	if (field_true(args, "is_assumed") && json_array_size(json_object_get(definition, "data")) &&
 	    !service_takeover_awaits_start(c, args))
 		print_note(unit, "it is not running, so its data directory is not confirmed; if the data is "

@@ -14,5 +14,7 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row);
 int service_unit_take(struct netctl *c, json_t *args, bool is_new);
 /* Prints the notes of the last service_unit_read() that have not been printed yet. */
 void service_unit_print_notes(json_t *definition);
+/* Returns another service that runs the unit, or NULL. The name is valid until the next call. */
+const char *service_unit_other_user(const struct netctl *c, const char *unit, const char *service);
 
 #endif

@@ -58,6 +58,16 @@ data()
 	assert_eq "$(on n2 redis-cli get key)" value
 	on n2 test -e /srv/redis.before/by-package
 	on n2 test ! -e /srv/redis.moved
+
+	step "a deletion frees the unit at once, and the record does not replace the data of a running server"
+	on n1 netctl service del cache 2>&1 | has 'data of redis-server.service is on n2'
+	on n1 systemctl start redis-server
+	on n1 redis-cli set key newer
+	assert_fails 1 add cache --unit redis-server
+	said 'earlier record has its data on n2'
+	on n1 netctl data forget cache
+	add cache --unit redis-server
+	assert_eq "$(on n1 redis-cli get key)" newer
 	remove_service cache redis-server
 
 	step "a file that another server writes is its data below /var/lib, and unclear elsewhere"
@@ -100,6 +110,24 @@ failure()
 		assert_eq "$(get n1 services length)" 0
 		on_both 'systemctl stop demo'
 	done
+
+	step "a data directory that the sandbox would replace is refused"
+	write_unit demo ExecStart=/usr/local/bin/demo PrivateTmp=yes
+	on_both 'mkdir /var/tmp/data; systemctl start demo'
+	assert_fails 1 add demo --unit demo --data /var/tmp/data
+	said 'hides or replaces a directory'
+	said 'each with its own data'
+	on_both 'systemctl stop demo'
+
+	step "a second command leaves the directories to the service's user, and a forking daemon can be killed"
+	write_unit demo Type=forking 'ExecStart=/sbin/start-stop-daemon -S -b -n none -a /bin/sleep -- 1000' RuntimeDirectory=demo \
+		ExecStopPost=/bin/true
+	add demo --unit demo --user daemon --node n1
+	add demo --unit demo --user daemon --node n1 | has unchanged
+	assert_eq "$(on n1 stat -c %U /run/demo)" daemon
+	on n1 netctl signal demo KILL
+	wait_get n1 services '.[0] | "\(.state) \(.restarts)"' 'running 1'
+	remove_service demo
 
 	step "a server that cannot start in its own sandbox runs without it, with a warning"
 	write_unit demo 'ExecStart=/bin/sh -c "touch /etc/written && exec demo"' ProtectSystem=full

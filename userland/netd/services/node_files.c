@@ -190,12 +190,13 @@ static void on_descriptions(void *request, json_t *answers)
 	ctl_ok(request, result);
 }
 
-/* The field "node" names the node with the data. */
+/* The field "node" names the node with the data. Release 0.3 would ignore the directories in the request. */
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const uint32_t named = member_find(n->member, field_text(args, "node"));
-	const bool is_usable = named && member_alive(n->member, named) && !member_witness(n->member, named);
+	const bool is_usable = named && member_alive(n->member, named) && !member_witness(n->member, named) &&
+			       member_has_level(n->member, named, LEVEL_0_4);
 
 	json_object_set_new(args, "probes", json_boolean(member_all_have_level(n->member, LEVEL_0_4)));
 	datapath_ask(n->datapath,
@@ -205,11 +206,12 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 		     "unit-describe", args, DESCRIBE_MS, on_descriptions, r);
 }
 
-/* ---- unit-resume: starts a unit again after a failed takeover ---- */
+/* ---- unit-resume starts a unit again after a failed takeover; unit-await-free only waits until that is possible ---- */
 
 struct resumption {
 	struct peer_call *call;
 	char unit[NAME_MAX + 1];
+	bool starts;
 	int polls;
 };
 
@@ -236,7 +238,9 @@ static void resume_when_unblocked(void *arg)
 		later_call(files.netd->loop, POLL_MS, resume_when_unblocked, r);
 		return;
 	}
-	if (files.netd && (is_blocked || spawn(files.netd->loop, &start, NULL) < 0))
+	if (files.netd && !r->starts)
+		peer_call_answer(r->call, json_object());
+	else if (files.netd && (is_blocked || spawn(files.netd->loop, &start, NULL) < 0))
 		on_resumed(r->call, NULL);
 	free(r);
 }
@@ -246,6 +250,7 @@ static void peer_resume(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct resumption *r = must(calloc(1, sizeof(*r)));
 
 	r->call = call;
+	r->starts = !field_true(request, "only_waits");
 	field_copy(request, "unit", r->unit, sizeof(r->unit));
 	resume_when_unblocked(r);
 }
@@ -258,6 +263,12 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 		 RESUME_MS);
 }
 
+static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
+{
+	json_object_set_new(args, "only_waits", json_true());
+	datapath_ask(((struct netd *)arg)->datapath, 0, "unit-resume", args, RESUME_MS, on_descriptions, r);
+}
+
 int node_files_start(struct netd *n)
 {
 	static const struct kddm_linker linker = {
@@ -267,6 +278,7 @@ int node_files_start(struct netd *n)
 	update_in(0);
 	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
 	ctl_register(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
+	ctl_register(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
 	return peer_handle(n->peers, "unit-describe", peer_describe, n) ?: peer_handle(n->peers, "unit-resume", peer_resume, n)
 		       ?: kddm_link(n->sets.services, &linker, n);
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Checks a command against the current tables, before anything is written. */
+#include <fnmatch.h>
+
 #include "command.h"
 #include "service_report.h"
 #include "userland/lib/util/json_fields.h"
@@ -81,7 +83,7 @@ static bool check_data_node(struct command *c, json_t *old)
 		       inherited = inherited_node(c, old);
 	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_self(n->member);
 	const char *name = member_name(n->member, node);
-	json_t *dir;
+	json_t *takeover = json_object_get(c->args, "takeover"), *dir;
 	size_t i;
 
 	c->wanted.first_node = (uint16_t)node;
@@ -91,6 +93,14 @@ static bool check_data_node(struct command *c, json_t *old)
 			 "--node",
 			 "%s: it has run on node %s, but an earlier record has its data on %s", c->name,
 			 member_name(n->member, inherited), name);
+		return false;
+	}
+	if (!old && recorded && takeover && !field_contains(takeover, "nodes", name)) {
+		ctl_fail(c->request, CTL_FAILED,
+			 "run `netctl data forget` to keep the directory in use, or stop the unit to use the "
+			 "recorded one",
+			 "%s: an earlier record has its data on %s, where the unit is not running", c->name,
+			 name);
 		return false;
 	}
 	if (member_witness(n->member, node) ||
@@ -162,7 +172,7 @@ static bool check_nodes(struct command *c, bool is_new)
 	const char *exported = is_new && c->wanted.flags & SERVICE_DATA
 				       ? field_string(json_object_get(c->args, "resolved"), "node")
 				       : NULL;
-	const char *first = exported ?: field_string(c->definition, "node");
+	const char *first = exported ?: field_string(c->definition, "node") ?: field_string(c->args, "examined_on");
 	struct app_rules copy = c->wanted.rules;
 	uint16_t unused;
 
@@ -170,6 +180,21 @@ static bool check_nodes(struct command *c, bool is_new)
 		if (!find_node(c, strsep(&list, ","), &unused))
 			return false;
 	return !first || find_node(c, first, &c->wanted.first_node);
+}
+
+/* Returns an option of ssi-run that release 0.3 does not know, or NULL. */
+static const char *find_newer_option(json_t *definition)
+{
+	json_t *word;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "options"), i, word)
+	{
+		if (!fnmatch("@(--@(post-stop|kill-mode|runtime-directory)?(=*)|?(--type=)notify-reload)",
+			     json_string_value(word) ?: "", FNM_EXTMATCH))
+			return json_string_value(word);
+	}
+	return NULL;
 }
 
 static bool check_definition(struct command *c)
@@ -193,6 +218,9 @@ static bool check_definition(struct command *c)
 		return false;
 	if (field_true(json_object_get(c->definition, "unit"), "probe") &&
 	    !member_require_level(n->member, c->request, LEVEL_0_4, "the sandbox of a unit"))
+		return false;
+	if (find_newer_option(c->definition) &&
+	    !member_require_level(n->member, c->request, LEVEL_0_4, find_newer_option(c->definition)))
 		return false;
 	if (!service && field_string(json_object_get(c->args, "resolved"), "digest") &&
 	    !member_require_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))

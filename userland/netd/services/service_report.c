@@ -60,7 +60,8 @@ char *service_failure_text(struct netd *n, const struct instance_value *v)
 							   : "is waiting: %s",
 			      v->waits);
 	end = service_exit_text(n, &v->last);
-	if (!*line || v->last.kind == END_UNHEALTHY)
+	if (!*line || v->last.kind == END_UNHEALTHY ||
+	    !strncmp(line, "ssi-run: warning: ", strlen("ssi-run: warning: ")))
 		return take_ptr(end);
 	return format("%s (last output: %s)", end ?: "failed", line);
 }

@@ -27,7 +27,8 @@ bool aftermath_is_running(void)
 int aftermath_signal(int sig)
 {
 	_free_ pid_t *pids = space_pids(&run.space);
-	const pid_t main_pid = space_host_pid(pids, lifecycle_main_pid());
+	/* Before the aftermath, the caller signals the main process. A forking daemon can outlive ssi-init. */
+	const pid_t main_pid = step == AFTERMATH_NONE ? space_host_pid(pids, lifecycle_main_pid()) : 0;
 
 	for (pid_t *p = pids; p && *p; p++)
 		if (*p != run.pid && *p != main_pid)

@@ -372,8 +372,10 @@ int app_signal_program(int sig, bool group)
 
 	if (aftermath_is_running())
 		return aftermath_signal(sig);
-	if (sig == SIGKILL && lifecycle_is_forking()) /* the daemon may not be known yet */
+	if (sig == SIGKILL && lifecycle_is_forking()) { /* the daemon may not be known yet */
+		space_kill(&run.space, pid, sig);
 		pid = ROOT_PID;
+	}
 	if (instead == SIGKILL && !replaced_signal)
 		replaced_signal = sig;
 	return space_kill(&run.space, group ? -pid : pid, instead ?: sig);

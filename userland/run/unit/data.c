@@ -2,6 +2,7 @@
 #include "userland/run/unit/data.h"
 
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -129,6 +130,15 @@ static void add_declared(json_t *dirs, json_t *settings, json_t *request)
 		json_object_set_new(dirs, json_string_value(name) ?: "", json_true());
 }
 
+/* A placeholder in which the unit's own server runs has become this node's data. */
+static void unmark_placeholders(json_t *dirs)
+{
+	const char *dir;
+	json_t *unused;
+
+	json_object_foreach(dirs, dir, unused) lremovexattr(dir, DATA_PLACEHOLDER);
+}
+
 void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata)
 {
 	const bool is_given = json_object_get(request, "given"),
@@ -150,6 +160,10 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request,
 	classify_seen(d, seen, covered, expected, is_decided || (!expected && field_true(request, "shares")));
 	if (expected && !is_decided && !has_evidence(seen) && !json_object_size(d->dirs))
 		json_object_set_new(d->dirs, expected, json_true());
+	if (seen && !u->is_blocked) {
+		unmark_placeholders(d->dirs);
+		unmark_placeholders(covered);
+	}
 	d->is_unknown = expected && !is_decided && seen && !has_evidence(seen);
 	d->named = json_incref(json_object_get(seen, "named"));
 }

@@ -145,7 +145,7 @@ static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 	if (unit_probe_run(&probe, u,
 			   &(struct probe_terms){field_text(u->settings, "User"),
 						 field_text(u->settings, "Group"), command,
-						 .sandbox = terms.sandbox}) < 0)
+						 .sandbox = terms.sandbox, .is_trial = terms.probes}) < 0)
 		return failure(json_string(probe.error), "correct the unit");
 	return translate(u, request, &probe, terms);
 }
@@ -175,7 +175,11 @@ static json_t *describe(const char *unit, json_t *request)
 			  unit_facts(u.settings, u.files,
 				     json_object_get(field_true(request, "all") ? request : description,
 						     "paths")),
-			  "active", !u.is_blocked && field_equals(u.state, "ActiveState", "active"),
+			  "active",
+			  !u.is_blocked && !field_equals(u.state, "ActiveState", "inactive") &&
+				  !field_equals(u.state, "ActiveState", "failed") &&
+				  strncmp(field_text(u.state, "SubState"), "auto-restart",
+					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
 	return description;
 }

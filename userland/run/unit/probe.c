@@ -25,21 +25,29 @@
 
 /* ---- starting ---- */
 
-/* systemd fails on the symlink that a migration can leave in place of a state directory. */
-static bool has_migrated_state(json_t *settings)
+/*
+ * systemd fails on the symlink that a migration can leave in place of a directory. It also gives an existing directory
+ * to the probe's user, which a trial must not do while the service runs, possibly as another user.
+ */
+static void omit_directories(json_t *names, const struct unit_source *u, const struct probe_terms *terms)
 {
+	static const char *const kinds[][2] = {{"StateDirectory", "/var/lib"},
+					       {"RuntimeDirectory", "/run"},
+					       {"CacheDirectory", "/var/cache"},
+					       {"LogsDirectory", "/var/log"}};
 	char path[PATH_MAX];
 	struct stat st;
 	json_t *name;
 	size_t i;
 
-	json_array_foreach(json_object_get(settings, "StateDirectory"), i, name)
-	{
-		snprintf(path, sizeof(path), "/var/lib/%s", json_string_value(name));
-		if (lstat(path, &st) == 0 && stat(path, &st) < 0)
-			return true;
-	}
-	return false;
+	for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++)
+		json_array_foreach(json_object_get(u->settings, kinds[k][0]), i, name)
+		{
+			snprintf(path, sizeof(path), "%s/%s", kinds[k][1], json_string_value(name));
+			if (lstat(path, &st) == 0 &&
+			    (stat(path, &st) < 0 || (terms->is_trial && u->is_blocked)))
+				json_object_del(names, kinds[k][0]);
+		}
 }
 
 static json_t *choose_properties(const struct unit_source *u, const struct probe_terms *terms)
@@ -59,8 +67,7 @@ static json_t *choose_properties(const struct unit_source *u, const struct probe
 				       json_pack("{sb sb}", unit_setting_property(key), true, soft, true));
 	}
 	json_object_del(names, "SystemCallFilter");
-	if (has_migrated_state(u->settings))
-		json_object_del(names, "StateDirectory");
+	omit_directories(names, u, terms);
 	if (terms->shares_ipc)
 		json_object_del(names, "PrivateTmp");
 	return names;
@@ -285,6 +292,10 @@ int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct pro
 		snprintf(p->error, sizeof(p->error),
 			 "systemd cannot start a process with the unit's settings; see: journalctl -u %s",
 			 p->name);
+	else if (err == -EXDEV)
+		strcpy(p->error,
+		       "the unit's sandbox hides or replaces a directory in the service's options, as "
+		       "PrivateTmp= and ProtectHome= do; choose another directory, or see --no-sandbox");
 	else if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the unit's sandbox or credentials: %s; see --no-sandbox",

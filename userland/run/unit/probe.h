@@ -15,6 +15,7 @@ struct probe_terms {
 	json_t *command;	  /* the words whose variables systemd expands, or NULL */
 	json_t *writable;	  /* paths that stay writable whatever the unit says, or NULL */
 	bool sandbox;
+	bool is_trial;	 /* no program is started with the result */
 	bool shares_ipc; /* the application has no /dev/shm of its own, and thus no private directories */
 };
 

@@ -108,6 +108,15 @@ static struct seen_mount nearest_mount(const mount_list *list, size_t n, const c
 	return (struct seen_mount){"", 0, SANDBOX_BIND};
 }
 
+/* Returns true if the program would not see the node's files at this path. */
+static bool is_covered(const mount_list *list, const char *path)
+{
+	for (size_t i = list->n; i-- > 0;)
+		if (list->at[i].kind && !list->at[i].is_own && sandbox_path_is_within(path, list->at[i].path))
+			return list->at[i].kind != SANDBOX_BIND;
+	return false;
+}
+
 /* Leaves only the attributes that the sandbox adds, and clears the kind of each mount that needs no rule. */
 static void reduce_to_rules(mount_list *own, const mount_list *node)
 {
@@ -171,6 +180,11 @@ int probe_read_mounts(pid_t probe, json_t *writable, bool has_credentials, char 
 						 MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOEXEC, SANDBOX_PRIVATE}));
 	sort_parents_first(&node);
 	sort_parents_first(&own);
+	json_array_foreach(writable, i, path)
+	{
+		if (is_covered(&own, json_string_value(path)))
+			return -EXDEV;
+	}
 	reduce_to_rules(&own, &node);
 	return write_rules(&own, text);
 }

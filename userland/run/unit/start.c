@@ -60,7 +60,7 @@ static int record_probe(struct run_opts *o, const struct unit_probe *probe, json
 	return err;
 }
 
-int unit_capture_start(struct run_opts *o, json_t *definition)
+int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial)
 {
 	json_t *unit = json_object_get(definition, "unit");
 	json_auto_t *writable = writable_paths(o);
@@ -72,6 +72,7 @@ int unit_capture_start(struct run_opts *o, json_t *definition)
 							     : json_object_get(unit, "command"),
 					  .writable = writable,
 					  .sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
+					  .is_trial = is_trial,
 					  .shares_ipc = o->ipc_host};
 	_unit_source_ u;
 	_unit_probe_ probe = {0};

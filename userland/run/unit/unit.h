@@ -11,6 +11,6 @@ int unit_block_main(char *const *units);
 int unit_action_main(const char *action, const char *unit);
 
 /* Creates the start record of a service whose definition has a unit with "probe". Returns 0, or -errno after printing an error. */
-int unit_capture_start(struct run_opts *o, json_t *definition);
+int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial);
 
 #endif

@@ -180,7 +180,6 @@ CHANGE_COMMAND(start, "start a stopped service, or retry a failing one now");
 CHANGE_COMMAND(stop, "stop a service until the next start");
 CHANGE_COMMAND(restart, "restart a service, one instance at a time",
 	       {"pull", NULL, VALUE_NONE, NULL, "use the image that the service's tag names now"});
-CHANGE_COMMAND(del, "stop a service and delete its definition");
 
 /* Sets *rows to the service with its secrets, or to an empty array. */
 static int read_stored(const struct netctl *c, json_t **rows)
@@ -194,6 +193,25 @@ static int read_stored(const struct netctl *c, json_t **rows)
 						   1, "missing_ok", 1),
 					 NULL, rows);
 }
+
+static int run_del(struct netctl *c)
+{
+	json_auto_t *rows = NULL;
+	int r = c->take || netctl_option(c, "no-wait") ? EXIT_OK : read_stored(c, &rows);
+
+	r = r ?: run_change(c);
+	if (r == EXIT_OK)
+		service_takeover_give_back(c, json_array_get(rows, 0));
+	return r;
+}
+
+const struct netctl_command cmd_service_del = {
+	.name = "service del",
+	.summary = "stop a service and delete its definition",
+	.args = {NAME_ARG},
+	.options = {NO_WAIT_OPTION},
+	.run = run_del,
+};
 
 static void announce_new_mirror(json_t *request)
 {

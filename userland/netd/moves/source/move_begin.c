@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/move_groups.h"
 #include "userland/netd/moves/move_split.h"
@@ -191,6 +192,22 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
+/* A supervisor of release 0.3 would ignore these settings. */
+static void refuse_newer_settings(struct move_source *s)
+{
+	json_t *settings = json_object_get(supervisor_hello(move_source_supervisor(s)), "settings");
+	json_auto_t *reason =
+			    json_string("its release lacks --post-stop, --kill-mode, --runtime-directory and "
+					"--type notify-reload"),
+		    *remedy = json_string("upgrade the node");
+
+	if (!member_has_level(s->netd->member, s->dst, LEVEL_0_4) &&
+	    (json_object_get(settings, "post-stop") || json_object_get(settings, "runtime-directory") ||
+	     field_equals(settings, "kill-mode", "control-group") ||
+	     field_equals(settings, "type", "notify-reload")))
+		add_target_refusal(s, reason, NULL, remedy);
+}
+
 static void refuse_missing_features(struct move_source *s, json_t *answer)
 {
 	json_auto_t *lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
@@ -200,6 +217,7 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 	if (lost)
 		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
 				   json_object_get(lost, "remedy"));
+	refuse_newer_settings(s);
 	json_array_append_new(s->refusals, move_estimate_check(s));
 }
 

@@ -26,6 +26,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/safe_path.h"
 #include "userland/run/app/init_protocol.h"
+#include "userland/run/app/options/settings.h"
 
 #define RECORD_FILE "start"
 #define GROUPS_MAX  1024
@@ -244,9 +245,9 @@ static void set_limit(const char *text, bool warn)
 	setrlimit(resource, &have);
 	if (warn)
 		dprintf(2,
-			"ssi-run: warning: this node allows only %llu instead of %llu for resource limit %d; "
+			"ssi-run: warning: this node allows only %llu instead of %llu for the limit %s; "
 			"see prlimit(1)\n",
-			(unsigned long long)have.rlim_max, hard, resource);
+			(unsigned long long)have.rlim_max, hard, ulimit_names[resource]);
 }
 
 /* The call fails if this node has none of the CPUs, and the process then uses all of them. */

@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 3600
 # layer: mariadb-server nats-server
+# memory: 1536
 # parts
 # Debian's Redis, MariaDB and NATS migrate there and back under their own users and sandboxes, with connected clients, and
 # then go through a package upgrade on both nodes. The sandbox also holds on a volume, after a failover.
 # shellcheck disable=SC2016
-export NODE_MEMORY=1536 # the root file system is in memory, with three copies of a database and of a package
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 parts redis mariadb nats volume
 

@@ -18,6 +18,7 @@
 #include "userland/run/app/home.h"
 #include "userland/run/app/lifecycle.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/options/switches.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/logfile.h"
@@ -33,34 +34,6 @@
 #define LOGS_LINES     1000
 
 /* ---- Hello message ---- */
-
-/* Returns the start options, including those that netd set. */
-static json_t *run_flags(void)
-{
-	json_t *flags = json_array();
-
-	if (run.opts.detach)
-		json_array_append_new(flags, json_string("detached"));
-	if (run.opts.standby)
-		json_array_append_new(flags, json_string("standby"));
-	if (run.opts.ipc_host)
-		json_array_append_new(flags, json_string("ipc-host"));
-	if (run.opts.source_node)
-		json_array_append_new(flags, json_string("source-node"));
-	if (run.opts.local_tcp == LOCAL_TCP_AUTO)
-		json_array_append_new(flags, json_string("local-tcp"));
-	if (run.opts.local_tcp == LOCAL_TCP_SPIN)
-		json_array_append_new(flags, json_string("local-tcp-spin"));
-	if (run.opts.calls_all)
-		json_array_append_new(flags, json_string("calls-all"));
-	if (run.opts.by_client)
-		json_array_append_new(flags, json_string("by-client"));
-	if (run.opts.follows)
-		json_array_append_new(flags, json_string("follows"));
-	if (run.opts.service)
-		json_array_append_new(flags, json_string("service"));
-	return flags;
-}
 
 /* Truncates the list, because a command line can exceed the protocol's line limit. */
 static json_t *strings_json(char **list)
@@ -96,12 +69,12 @@ static json_t *run_hello(const char *name)
 		(json_int_t)run.space.cgroup_id, "cgroup", run.space.cgroup, "uid", (int)run.opts.uid, "gid",
 		(int)run.opts.gid, "cmd", strings_json(run.opts.cmd), "cwd",
 		jsonline_string(run.opts.cwd, PATH_MAX), "origin", run.origin, "home", run.home, "flags",
-		run_flags(), "data", strings_json(run.opts.data), "data_node", run.opts.data_node, "since",
-		(json_int_t)run.since_ms, "health", health_json(), "rounds", 1, "conns", 1, "early", 1,
-		"awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(), "groups", 1, "permits", 1,
-		"program", 1, "streams", 1, "undecided", run.state == RUN_KILLED, "weight", run.opts.weight,
-		"record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1, "workers", WORKERS_FORMAT,
-		"rules", run.opts.rules, "image", run.opts.image, "settings",
+		switches_to_flags(&run.opts), "data", strings_json(run.opts.data), "data_node",
+		run.opts.data_node, "since", (json_int_t)run.since_ms, "health", health_json(), "rounds", 1,
+		"conns", 1, "early", 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(),
+		"groups", 1, "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
+		"weight", run.opts.weight, "record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1,
+		"workers", WORKERS_FORMAT, "rules", run.opts.rules, "image", run.opts.image, "settings",
 		json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
 		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL, "starting",
 		lifecycle_may_be_unready(), "generation",
@@ -166,7 +139,7 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	}
 	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
 				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
-				    run.origin, "home", run.home, "flags", run_flags()));
+				    run.origin, "home", run.home, "flags", switches_to_flags(&run.opts)));
 	claim_started(field_true(args, "ports_full"));
 }
 

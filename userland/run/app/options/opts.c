@@ -16,6 +16,7 @@
 #include "userland/lib/util/version.h"
 #include "userland/run/app/options/opts_int.h"
 #include "userland/run/app/options/settings.h"
+#include "userland/run/app/options/switches.h"
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/image/podman_options.h"
 
@@ -23,16 +24,11 @@
 #define CPUS_MAX       65535
 #define OPTIONS_MAX    128
 
-/* add_setting_options() appends those of settings.h. */
+/* append_options() adds those of switches.h and settings.h. */
 static struct option options[OPTIONS_MAX] = {
 	{"name", required_argument, NULL, 'n'},
 	{"user", required_argument, NULL, 'u'},
-	{"standby", no_argument, NULL, 's'},
 	{"data", required_argument, NULL, 'd'},
-	{"ipc", required_argument, NULL, 'i'},
-	{"calls", required_argument, NULL, 'c'},
-	{"detach", no_argument, NULL, 'D'},
-	{"source", required_argument, NULL, 'S'},
 	{"keeper", no_argument, NULL, 'k'},
 	{"help", no_argument, NULL, 'h'},
 	{"version", no_argument, NULL, 'v'},
@@ -47,7 +43,6 @@ static struct option options[OPTIONS_MAX] = {
 	{"again-with", required_argument, NULL, 'W'},
 	{"share", no_argument, NULL, 'g'},
 	{"weight", required_argument, NULL, 'w'},
-	{"affinity", required_argument, NULL, 'a'},
 	{"node", required_argument, NULL, 'N'},
 	{"nodes", required_argument, NULL, 'r'},
 	{"apart", required_argument, NULL, 'r'},
@@ -68,16 +63,16 @@ static struct option options[OPTIONS_MAX] = {
 	{"health-from-image", no_argument, NULL, 'O'},
 };
 
-static void add_setting_options(void)
+static void append_options(const char *(*name_at)(size_t index, bool *has_value), int val)
 {
 	struct option *next = options;
 	const char *name;
 	bool has_value;
 
-	while (next->name && next->val != 'V')
+	while (next->name && next->val != val)
 		next++;
-	for (size_t i = 0; (name = setting_name(i, &has_value)); i++)
-		next[i] = (struct option){name, has_value ? required_argument : no_argument, NULL, 'V'};
+	for (size_t i = 0; (name = name_at(i, &has_value)); i++)
+		next[i] = (struct option){name, has_value ? required_argument : no_argument, NULL, val};
 }
 
 bool opts_name_ok(const char *name, const char **why)
@@ -233,22 +228,6 @@ static int set_health(struct health_spec *h, int c, const char *value)
 	}
 }
 
-static int share_option(struct run_opts *o, int c)
-{
-	if (c == 'w') {
-		o->weight = opts_number(optarg, OPTS_WEIGHT_MAX);
-		return o->weight < 0 ? bad_option("--weight %s: use 0 to 1000", optarg) : 1;
-	}
-	if (c == 'a') {
-		if (strcmp(optarg, "client") && strcmp(optarg, "connection"))
-			return bad_option("--affinity %s: use client or connection", optarg);
-		o->by_client = strcmp(optarg, "client") == 0;
-		return 1;
-	}
-	o->share = true;
-	return 1;
-}
-
 /* Steals `value`. */
 static int set_rule(struct run_opts *o, const char *key, json_t *value)
 {
@@ -293,8 +272,6 @@ static int placement_option(struct run_opts *o, const struct option *option)
 /* Returns 1 to continue, 0 if help or version was printed, or -1 on error. */
 static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 {
-	if (c == 'g' || c == 'w' || c == 'a')
-		return share_option(o, c);
 	switch (c) {
 	case 'n':
 		*name = optarg;
@@ -302,26 +279,14 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case 'u':
 		o->user = optarg;
 		return 1;
-	case 's':
-		o->standby = true;
+	case 'g':
+		o->share = true;
 		return 1;
+	case 'w':
+		o->weight = opts_number(optarg, OPTS_WEIGHT_MAX);
+		return o->weight < 0 ? bad_option("--weight %s: use 0 to 1000", optarg) : 1;
 	case 'd':
 		return opts_append_data(o, optarg) < 0 ? -1 : 1;
-	case 'i':
-		if (strcmp(optarg, "own") && strcmp(optarg, "host"))
-			return bad_option("--ipc %s: use own or host", optarg);
-		o->ipc_host = strcmp(optarg, "host") == 0;
-		return 1;
-	case 'S':
-		if (strcmp(optarg, "vip") && strcmp(optarg, "node"))
-			return bad_option("--source %s: use vip or node", optarg);
-		o->source_node = strcmp(optarg, "node") == 0;
-		return 1;
-	case 'c':
-		if (strcmp(optarg, "movable") && strcmp(optarg, "all"))
-			return bad_option("--calls %s: use movable or all", optarg);
-		o->calls_all = strcmp(optarg, "all") == 0;
-		return 1;
 	case 'H':
 		return set_localhost(o, optarg);
 	case 'U':
@@ -339,9 +304,6 @@ static int one_option(struct run_opts *o, int c, const char **name, char *arg)
 	case 'A':
 		o->again = true;
 		snprintf(o->former_home, sizeof(o->former_home), "%s", optarg ?: "");
-		return 1;
-	case 'D':
-		o->detach = true;
 		return 1;
 	case 'k':
 		o->supervisor = true;
@@ -492,7 +454,8 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 	o->rules = json_object();
 	o->settings = json_object();
 	o->given = json_object();
-	add_setting_options();
+	append_options(switch_name, 'B');
+	append_options(setting_name, 'V');
 	o->options = argv + 1;
 	optind = 1;
 	opterr = 0;
@@ -501,6 +464,8 @@ static int read_options(struct run_opts *o, int argc, char **argv, const char **
 			note_given(o, options[at].name);
 		if (c == 'O')
 			r = read_image_option(o, options[at].name);
+		else if (c == 'B')
+			r = switch_parse(o, options[at].name, optarg) ? 1 : -1;
 		else if (c == 'V')
 			r = read_setting(o, options[at].name);
 		else if (c == 'W')

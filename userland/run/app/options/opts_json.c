@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/app/options/opts_int.h"
+#include "userland/run/app/options/switches.h"
 
 void opts_take_settings(struct run_opts *o, json_t *from)
 {
@@ -28,39 +29,21 @@ static char **strings(json_t *list, int *n)
 	return out;
 }
 
-static bool has_flag(json_t *flags, const char *flag)
-{
-	for (size_t i = 0; i < json_array_size(flags); i++)
-		if (strcmp(json_string_value(json_array_get(flags, i)) ?: "", flag) == 0)
-			return true;
-	return false;
-}
-
 int opts_from_json(struct run_opts *o, json_t *desc)
 {
 	const char *name = NULL, *cwd = "/", *data_node = "";
-	json_t *cmd = NULL, *data = NULL, *flags = NULL;
+	json_t *cmd = NULL, *data = NULL;
 	int uid = 0, gid = 0;
 
-	if (json_unpack(desc, "{s:s s?s s:o s?o s?s s?o s?i s?i}", "name", &name, "cwd", &cwd, "cmd", &cmd,
-			"data", &data, "data_node", &data_node, "flags", &flags, "uid", &uid, "gid",
-			&gid) < 0 ||
+	if (json_unpack(desc, "{s:s s?s s:o s?o s?s s?i s?i}", "name", &name, "cwd", &cwd, "cmd", &cmd,
+			"data", &data, "data_node", &data_node, "uid", &uid, "gid", &gid) < 0 ||
 	    !opts_full_name_ok(name) || !json_is_array(cmd))
 		return -EPROTO;
 	memcpy(o->name, name, strlen(name) + 1);
 	snprintf(o->cwd, sizeof(o->cwd), "%s", cwd);
 	o->uid = (uid_t)uid;
 	o->gid = (gid_t)gid;
-	o->detach = has_flag(flags, "detached");
-	o->standby = has_flag(flags, "standby");
-	o->ipc_host = has_flag(flags, "ipc-host");
-	o->source_node = has_flag(flags, "source-node");
-	o->local_tcp = has_flag(flags, "local-tcp") ? LOCAL_TCP_AUTO : LOCAL_TCP_PLAIN;
-	if (has_flag(flags, "local-tcp-spin"))
-		o->local_tcp = LOCAL_TCP_SPIN;
-	o->calls_all = has_flag(flags, "calls-all");
-	o->follows = has_flag(flags, "follows");
-	o->service = has_flag(flags, "service");
+	switches_from_hello(o, desc);
 	o->generation = field_int(desc, "generation");
 	o->recorded = field_true(desc, "record");
 	o->share = strchr(name, '@');
@@ -69,7 +52,6 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	opts_take_settings(o, desc);
 	o->image = json_incref(json_object_get(desc, "image"));
 	snprintf(o->hostname, sizeof(o->hostname), "%s", field_text(desc, "hostname"));
-	o->by_client = has_flag(flags, "by-client");
 	o->weight = (int)field_int(desc, "weight");
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
 	o->cmd = strings(cmd, NULL);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/run/app/options/switches.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/run.h"
@@ -72,7 +73,6 @@ static void add_share(struct words *w, const struct run_opts *o)
 	add(w, "--share");
 	snprintf(text, sizeof(text), "%d", o->weight);
 	add_pair(w, "--weight", text);
-	add_pair(w, "--affinity", o->by_client ? "client" : "connection");
 }
 
 static void add_rules(struct words *w, json_t *rules)
@@ -99,24 +99,21 @@ static void add_settings(struct words *w, const struct run_opts *o)
 
 static struct words build_argv(const struct run_opts *o)
 {
+	json_auto_t *switches = switches_to_words(o);
 	char again[sizeof(run.home) + 8];
 	struct words w = {0};
 
 	add(&w, "ssi-run");
 	snprintf(again, sizeof(again), "--again=%s", run.home);
 	add(&w, again);
-	add(&w, "--detach");
 	add_pair(&w, "--name", o->name);
 	if (o->share)
 		add_share(&w, o);
-	add_pair(&w, "--ipc", o->ipc_host ? "host" : "own");
-	add_pair(&w, "--source", o->source_node ? "node" : "vip");
-	add_pair(&w, "--calls", o->calls_all ? "all" : "movable");
+	for (size_t i = 0; i < json_array_size(switches); i++)
+		add(&w, json_string_value(json_array_get(switches, i)));
 	add_pair(&w, "--home", o->follows ? run.home : o->localhost);
 	add_pair(&w, "--hostname", o->hostname);
 	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
-	if (o->standby)
-		add(&w, "--standby");
 	for (int i = 0; i < opts_n_volumes(o); i++)
 		add_pair(&w, "--data", o->data[i]);
 	add_health(&w, &o->health);

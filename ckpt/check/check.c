@@ -34,6 +34,7 @@
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json_fields.h"
@@ -235,17 +236,10 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
-static int by_number(const void *a, const void *b)
-{
-	const ino_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 /* check_peers() has sorted the sockets. */
 static bool is_own_socket(const struct check *c, ino_t inode)
 {
-	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), by_number);
+	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
 }
 
 static void collect_unix(void *arg, const struct ckpt_fd *f)

@@ -12,6 +12,7 @@
 #include "ckpt/check/check.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/grow.h"
 
 struct entry {
@@ -40,23 +41,11 @@ static void add_open_file(void *arg, const struct open_socket *s)
 	}
 }
 
-static int by_inode(const void *a, const void *b)
-{
-	const ino_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
-static int by_number(const void *a, const void *b)
-{
-	return *(const int *)a - *(const int *)b;
-}
-
 static int by_number_and_inode(const void *a, const void *b)
 {
 	const struct entry *x = a, *y = b;
 
-	return by_number(&x->slot.tfd, &y->slot.tfd) ?: by_inode(&x->inode, &y->inode);
+	return compare_ints(&x->slot.tfd, &y->slot.tfd) ?: compare_inodes(&x->inode, &y->inode);
 }
 
 /* Returns the number of entries. The caller frees the list. */
@@ -90,9 +79,9 @@ static bool is_in_place(pid_t pid, const struct open_files *open, const struct e
 {
 	const int number = (int)e->slot.tfd;
 
-	if (open->sockets && bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), by_inode))
+	if (open->sockets && bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), compare_inodes))
 		return true;
-	return bsearch(&number, open->other, open->others, sizeof(int), by_number) &&
+	return bsearch(&number, open->other, open->others, sizeof(int), compare_ints) &&
 	       !differs(pid, number, e);
 }
 
@@ -118,7 +107,7 @@ static size_t keep_displaced(pid_t pid, struct open_files *open, struct entry *l
 	if (open_sockets_and_files(pid, add_open_file, open) < 0 || !open->others)
 		return 0;
 	if (open->sockets)
-		qsort(open->socket, open->sockets, sizeof(ino_t), by_inode);
+		qsort(open->socket, open->sockets, sizeof(ino_t), compare_inodes);
 	for (size_t i = 0; i < n; i++)
 		if (!is_in_place(pid, open, &list[i]))
 			list[kept++] = list[i];

@@ -16,22 +16,17 @@
 #include "ckpt/check/check.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/grow.h"
 
 #define REMEDY                                                                            \
 	"start both programs as one application (ssi-run sh -c '...'), or run the other " \
 	"program as an application too and connect them through the VIP"
 
-static int by_inode(const void *a, const void *b)
-{
-	const ino_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 static bool is_own(const struct check *c, ino_t inode)
 {
-	return inode && c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), by_inode);
+	return inode && c->n_unix &&
+	       bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
 }
 
 /* ---- node-local addresses ---- */
@@ -281,7 +276,7 @@ void check_peers(struct check *c)
 {
 	peers_sort(&c->peers);
 	if (c->n_unix)
-		qsort(c->unix_sockets, c->n_unix, sizeof(*c->unix_sockets), by_inode);
+		qsort(c->unix_sockets, c->n_unix, sizeof(*c->unix_sockets), compare_inodes);
 	for (size_t i = 0; i < c->peers.n; i++) {
 		const struct peer *s = &c->peers.sock[i], *has;
 
@@ -410,7 +405,7 @@ void check_services(json_t *files, const pid_t *pids)
 	fds_each(pids, collect, &c);
 	peers_sort(&c.peers);
 	if (c.n_unix)
-		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), by_inode);
+		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), compare_inodes);
 	for (size_t i = 0; i < c.peers.n; i++) {
 		const struct peer *s = &c.peers.sock[i], *other;
 

@@ -14,6 +14,7 @@
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/unassigned.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/grow.h"
 
 #define ROUTES_MAX 256 /* keeps the list within a message; the restore checks further ones */
@@ -128,13 +129,6 @@ static void add_socket(void *arg, const struct open_socket *s)
 	}
 }
 
-static int by_inode(const void *a, const void *b)
-{
-	const ino_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 static struct in6_addr diag_address(const struct inet_diag_msg *m, const __be32 *words)
 {
 	if (m->idiag_family == AF_INET)
@@ -164,7 +158,7 @@ static int add_connection(const struct nlmsghdr *nlh, void *arg)
 	struct network_needs *n = arg;
 	char name[IF_NAMESIZE];
 
-	if (!bsearch(&(ino_t){m->idiag_inode}, n->connected, n->n_connected, sizeof(ino_t), by_inode))
+	if (!bsearch(&(ino_t){m->idiag_inode}, n->connected, n->n_connected, sizeof(ino_t), compare_inodes))
 		return MNL_CB_OK;
 	if (!m->id.idiag_if) {
 		add_route(n, m);
@@ -185,7 +179,7 @@ void needs_network(json_t *list, const pid_t *pids)
 	needs_limit(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
 	needs_limit(list, "net.core.somaxconn", n.unaccepted - 1, 0);
 	if (n.n_connected) {
-		qsort(n.connected, n.n_connected, sizeof(ino_t), by_inode);
+		qsort(n.connected, n.n_connected, sizeof(ino_t), compare_inodes);
 		diag_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false, add_connection, &n);
 		diag_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_connection, &n);
 	}

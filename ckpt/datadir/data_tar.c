@@ -18,6 +18,7 @@
 
 #include "ckpt/datadir/data_int.h"
 #include "userland/lib/appfiles/data_mount.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SANDBOX "/run" /* exists on every node; the tmpfs mounted on it is private to tar */
@@ -94,10 +95,8 @@ static int run_tar(char *const argv[], int dir, const int stdio[3])
 		dprintf(2, "tar: %s\n", strerror(err ? -err : errno));
 		_exit(127);
 	}
-	while (pid > 0 && waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return -errno;
-	return pid < 0 ? -errno : WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	status = child_wait(pid);
+	return status < 0 ? status : WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
 /* ---- parsing tar's errors ---- */

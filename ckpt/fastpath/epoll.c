@@ -18,6 +18,7 @@
 #include "ckpt/fastpath/export.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 
 #define READ_SIZE (256 << 10)
 #define MODE_BITS (EPOLLONESHOT | EPOLLET | EPOLLWAKEUP | EPOLLEXCLUSIVE)
@@ -179,13 +180,6 @@ static int read_sets(struct reading *r)
 
 /* ---- dividing the entries ---- */
 
-static int by_inode(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 /* CRIU must see each socket of which it migrates an entry. */
 static void reveal_sockets(struct export_state *x, const struct line *lines, size_t n)
 {
@@ -198,9 +192,9 @@ static void reveal_sockets(struct export_state *x, const struct line *lines, siz
 	count = inodes.len / sizeof(uint64_t);
 	if (!count)
 		return;
-	qsort(inodes.data, count, sizeof(uint64_t), by_inode);
+	qsort(inodes.data, count, sizeof(uint64_t), compare_inodes);
 	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
-		if (f->hidden && bsearch(&f->is.inode, inodes.data, count, sizeof(uint64_t), by_inode))
+		if (f->hidden && bsearch(&f->is.inode, inodes.data, count, sizeof(uint64_t), compare_inodes))
 			f->hidden = false;
 	free(inodes.data);
 }

@@ -24,6 +24,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/images/compress.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/dirs.h"
 
 #define MAGIC	      "SSICKPT2"
@@ -236,11 +237,6 @@ static bool is_image(const char *name)
 	return dot && strcmp(dot, ".img") == 0 && strcmp(name, "filelocks.img") != 0;
 }
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
 /* Returns true for the images of one process or thread, which are final once CRIU closes them. */
 static bool is_process_image(const char *name)
 {
@@ -257,10 +253,10 @@ static int send_closed_file(struct transfer *t, int dir, const char *name)
 {
 	_free_ char *copy = NULL;
 
-	if (tfind(name, &t->sent, by_name))
+	if (tfind(name, &t->sent, compare_texts))
 		return fail(t, -EIO, "CRIU rewrote %s after it was sent", name);
 	copy = strdup(name);
-	if (!copy || !tsearch(copy, &t->sent, by_name))
+	if (!copy || !tsearch(copy, &t->sent, compare_texts))
 		return fail(t, -ENOMEM, "out of memory");
 	return send_file(t, dir, take_ptr(copy));
 }
@@ -307,7 +303,7 @@ static int send_files(struct transfer *t, const char *path, bool images)
 
 	while (!err && (e = readdir(d)))
 		if (*e->d_name != '.' && !is_log(e->d_name) && strcmp(e->d_name, CKPT_PARENT) != 0 &&
-		    is_image(e->d_name) == images && !tfind(e->d_name, &t->sent, by_name))
+		    is_image(e->d_name) == images && !tfind(e->d_name, &t->sent, compare_texts))
 			err = send_file(t, dirfd(d), e->d_name);
 	if (d)
 		closedir(d);

@@ -13,6 +13,7 @@
 #include "ckpt/sockets/sockopt.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 
@@ -75,11 +76,6 @@ static void *inode_of(int sock)
 	return (void *)(uintptr_t)st.st_ino;
 }
 
-static int by_inode(const void *a, const void *b)
-{
-	return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
-}
-
 static int take_connection(const struct peer_job *job, int end, int fds[2])
 {
 	int ends[2], err = peer_job_take(job, ends);
@@ -88,8 +84,9 @@ static int take_connection(const struct peer_job *job, int end, int fds[2])
 		return err;
 	fds[0] = ends[end];
 	fds[1] = ends[!end];
-	return job->kind != PEER_CLOSED_PAIR || tsearch(inode_of(fds[0]), &stay_active, by_inode) ? 0
-												  : -ENOMEM;
+	return job->kind != PEER_CLOSED_PAIR || tsearch(inode_of(fds[0]), &stay_active, compare_addresses)
+		       ? 0
+		       : -ENOMEM;
 }
 
 static int make_datagram_pair(void *fds)
@@ -141,7 +138,7 @@ EXPORTED int listen(int sock, int backlog)
 
 EXPORTED int shutdown(int sock, int how)
 {
-	if (stay_active && tfind(inode_of(sock), &stay_active, by_inode))
+	if (stay_active && tfind(inode_of(sock), &stay_active, compare_addresses))
 		return 0;
 	return (int)syscall(SYS_shutdown, sock, how);
 }

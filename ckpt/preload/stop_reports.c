@@ -26,6 +26,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
@@ -38,11 +39,6 @@ struct stopped {
 	int32_t pid, parent;
 	int32_t reported; /* the parent has waited for the stop */
 };
-
-static int by_id(const void *a, const void *b)
-{
-	return ((intptr_t)a > (intptr_t)b) - ((intptr_t)a < (intptr_t)b);
-}
 
 /* ---- dump ---- */
 
@@ -82,12 +78,12 @@ void stop_report_note(pid_t tid)
 	bool stopped;
 
 	if (!getenv(EVENTS_SAVE_ENV) || tgkill(tid, tid, 0) < 0 ||
-	    tfind((void *)(intptr_t)tid, &noted, by_id))
+	    tfind((void *)(intptr_t)tid, &noted, compare_addresses))
 		return;
 	stopped = was_stopped(tid);
 	if (!stopped && !was_continued(tid))
 		return;
-	tsearch((void *)(intptr_t)tid, &noted, by_id);
+	tsearch((void *)(intptr_t)tid, &noted, compare_addresses);
 	tracee_save(stopped ? STOPPED_FILE : CONTINUED_FILE,
 		    &(struct stopped){nested_pid_inner(tid), nested_pid_inner(procfs_stat(tid).parent),
 				      stopped && was_reported(tid)},
@@ -118,7 +114,7 @@ static void release_threads(pid_t pid)
 		blocked_call_resume(tid);
 		if (trace(PTRACE_DETACH, tid, 0, 0) < 0)
 			continue;
-		tsearch((void *)(intptr_t)tid, &released, by_id);
+		tsearch((void *)(intptr_t)tid, &released, compare_addresses);
 		for (int i = 0; i < STOP_TRIES && !has_stopped(tid); i++)
 			usleep(STOP_STEP_US);
 	}
@@ -222,5 +218,5 @@ bool stop_report_released(pid_t tid)
 		each_process(dir, CONTINUED_FILE, continue_again);
 		each_process(dir, STOPPED_FILE, release);
 	}
-	return tfind((void *)(intptr_t)tid, &released, by_id);
+	return tfind((void *)(intptr_t)tid, &released, compare_addresses);
 }

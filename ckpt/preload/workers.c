@@ -19,6 +19,7 @@
 #include "ckpt/preload/tracee.h"
 #include "ckpt/workers/offer.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/vector.h"
 
 struct pids {
@@ -33,12 +34,7 @@ static VECTOR(struct held) held;
 /* These are trees of PIDs. */
 static void *workers, *offered_parents, *seized;
 
-static int by_id(const void *a, const void *b)
-{
-	return ((intptr_t)a > (intptr_t)b) - ((intptr_t)a < (intptr_t)b);
-}
-
-#define tree_do(operation, tree, pid) operation((void *)(intptr_t)(pid), &(tree), by_id)
+#define tree_do(operation, tree, pid) operation((void *)(intptr_t)(pid), &(tree), compare_addresses)
 
 /* ---- holding the workers ---- */
 

@@ -21,6 +21,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/conns.h"
 #include "userland/lib/kernel/net/genl.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/grow.h"
 
 #define TASKS_MAX 480 /* per request, limited by GENL_MESSAGE_MAX */
@@ -32,13 +33,6 @@ struct sent {
 	size_t n;
 	unsigned int fds;
 };
-
-static int by_inode(const void *a, const void *b)
-{
-	const unsigned long *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
 
 static void list_unix(struct sent *s)
 {
@@ -56,7 +50,7 @@ static void list_unix(struct sent *s)
 	if (f)
 		fclose(f);
 	if (s->n)
-		qsort(s->sockets, s->n, sizeof(*s->sockets), by_inode);
+		qsort(s->sockets, s->n, sizeof(*s->sockets), compare_inodes);
 }
 
 /* Counts fds that are queued on one of the application's UNIX sockets and so belong to no process. */
@@ -65,7 +59,8 @@ static void count_sent(void *arg, const struct ckpt_fd *f)
 	unsigned long inode = f->st.st_ino;
 	struct sent *s = arg;
 
-	if (S_ISSOCK(f->st.st_mode) && s->n && bsearch(&inode, s->sockets, s->n, sizeof(inode), by_inode))
+	if (S_ISSOCK(f->st.st_mode) && s->n &&
+	    bsearch(&inode, s->sockets, s->n, sizeof(inode), compare_inodes))
 		s->fds += value_read("scm_fds:", 0, "/proc/%d/fdinfo/%d", f->pid, f->fd);
 }
 

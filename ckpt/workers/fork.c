@@ -18,6 +18,7 @@
 #include "ckpt/workers/script.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 
 #define LAST_PID "/proc/sys/kernel/ns_last_pid"
 
@@ -37,11 +38,6 @@ struct forking {
 static pid_t pid_of(const struct worker_description *w)
 {
 	return w->record->task.is.pid;
-}
-
-static int by_pid(const void *a, const void *b)
-{
-	return *(const pid_t *)a - *(const pid_t *)b;
 }
 
 /* ---- loading ---- */
@@ -71,7 +67,7 @@ int workers_load(int images, char error[CKPT_ERROR_MAX])
 	vector_reserve(sorted_pids, 1);
 	vector_each(w, image.workers)
 		vector_push(sorted_pids, pid_of(w));
-	qsort(sorted_pids.at, sorted_pids.n, sizeof(pid_t), by_pid);
+	qsort(sorted_pids.at, sorted_pids.n, sizeof(pid_t), compare_ints);
 	return 0;
 }
 
@@ -82,7 +78,7 @@ bool workers_are_described(void)
 
 bool workers_include(pid_t pid)
 {
-	return sorted_pids.n && bsearch(&pid, sorted_pids.at, sorted_pids.n, sizeof(pid), by_pid);
+	return sorted_pids.n && bsearch(&pid, sorted_pids.at, sorted_pids.n, sizeof(pid), compare_ints);
 }
 
 /* `what` completes "cannot". An earlier message is more precise. */

@@ -7,6 +7,7 @@
 #include <limits.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/write_all.h"
 
 #define VERDICTS_FILE "workers.verdicts"
@@ -87,11 +88,6 @@ size_t worker_verdicts_count_workers(const struct worker_verdicts *v)
 	return n;
 }
 
-static int by_pid(const void *a, const void *b)
-{
-	return *(const pid_t *)a - *(const pid_t *)b;
-}
-
 pid_t *worker_verdicts_workers(const struct worker_verdicts *v, enum pid_view view)
 {
 	pid_t *workers = must(calloc(v->all.n + 1, sizeof(*workers)));
@@ -100,7 +96,7 @@ pid_t *worker_verdicts_workers(const struct worker_verdicts *v, enum pid_view vi
 	vector_each(one, v->all)
 		if (!one->obstacle)
 			workers[n++] = view == PIDS_OF_HOST ? one->pid : one->inner;
-	qsort(workers, n, sizeof(*workers), by_pid);
+	qsort(workers, n, sizeof(*workers), compare_ints);
 	return workers;
 }
 
@@ -120,7 +116,7 @@ pid_t *worker_verdicts_others(const struct worker_verdicts *v, enum pid_view vie
 	const size_t n = count_pids(workers);
 
 	for (; pids && *pids; pids++)
-		if (!bsearch(pids, workers, n, sizeof(*workers), by_pid))
+		if (!bsearch(pids, workers, n, sizeof(*workers), compare_ints))
 			*next++ = *pids;
 	return others;
 }

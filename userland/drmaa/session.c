@@ -18,6 +18,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/json_fields.h"
 
 #define POLL_US	      50000
@@ -72,14 +73,9 @@ static int check_session(const void *argument, struct diagnosis d)
 	return argument ? 0 : fail_null(d);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
 static struct job *find(const char *id)
 {
-	struct job **found = tfind(id, &by_id, compare_ids);
+	struct job **found = tfind(id, &by_id, compare_texts);
 
 	return found ? *found : NULL;
 }
@@ -94,7 +90,7 @@ static void dispose(struct job *j)
 	*(j->previous ? &j->previous->next : &jobs) = j->next;
 	if (j->next)
 		j->next->previous = j->previous;
-	tdelete(j, &by_id, compare_ids);
+	tdelete(j, &by_id, compare_texts);
 	n_jobs--;
 	json_decref(j->attributes);
 	free(j);
@@ -239,7 +235,7 @@ static int submit(const drmaa_job_template_t *jt, int index, struct diagnosis d)
 	choose_id(j);
 	if (!*field_text(j->attributes, DRMAA_WD))
 		json_object_set_new(j->attributes, DRMAA_WD, json_string_nocheck(cwd ?: "."));
-	if (!tsearch(j, &by_id, compare_ids))
+	if (!tsearch(j, &by_id, compare_texts))
 		err = fail_memory(d);
 	else if (!*field_text(j->attributes, DRMAA_REMOTE_COMMAND))
 		err = fail(d, DRMAA_ERRNO_DENIED_BY_DRM, "the job has no command; set " DRMAA_REMOTE_COMMAND);

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -12,6 +11,7 @@
 
 #include "userland/lib/proto/service.h"
 #include "userland/lib/proto/unit.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -185,18 +185,10 @@ int service_request_parse(struct netctl *c, json_t *args)
 /* Returns the wait status, or -errno. */
 static int run_describe(const char *name, int definition, int out, int messages)
 {
-	char *argv[] = {(char *)"ssi-run", (char *)SERVICE_DESCRIBE_OPTION, (char *)name, NULL};
-	posix_spawn_file_actions_t actions;
-	int err, status;
-	pid_t pid;
+	const int fds[] = {CHILD_INHERITS, out, messages, [SERVICE_DESCRIBE_FD] = definition};
 
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&actions, messages, STDERR_FILENO);
-	posix_spawn_file_actions_adddup2(&actions, definition, SERVICE_DESCRIBE_FD);
-	err = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	return err ? -err : waitpid(pid, &status, 0) < 0 ? -errno : status;
+	_Static_assert(SERVICE_DESCRIBE_FD == 3, "every lower fd needs an entry");
+	return child_run((const char *const[]){"ssi-run", SERVICE_DESCRIBE_OPTION, name, NULL}, fds, 4);
 }
 
 /* Sets *description to a new reference, or to NULL if the definition is wrong. Returns as run_describe(). */

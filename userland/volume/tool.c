@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-#include <spawn.h>
 #include <stdarg.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
+#include "userland/lib/util/child.h"
 #include "volume.h"
 
 static char last_line[256]; /* of the last program's output */
@@ -35,20 +35,12 @@ static void read_last_line(FILE *f)
 int tool_status(const char *const *argv)
 {
 	_fclose_ FILE *output = must(fdopen(memfd_create("output", MFD_CLOEXEC), "r"));
-	posix_spawn_file_actions_t actions;
-	int err, status = -1;
-	pid_t pid;
+	const int status = child_run(argv, (const int[]){CHILD_INHERITS, fileno(output), fileno(output)}, 3);
 
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, fileno(output), STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&actions, fileno(output), STDERR_FILENO);
-	err = posix_spawnp(&pid, *argv, &actions, NULL, (char *const *)argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	if (err) {
-		snprintf(last_line, sizeof(last_line), "%s", strerror(err));
+	if (status < 0) {
+		snprintf(last_line, sizeof(last_line), "%s", strerror(-status));
 		return 127;
 	}
-	TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
 	read_last_line(output);
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
 }

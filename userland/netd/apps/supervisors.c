@@ -22,6 +22,7 @@
 #include <uv.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -139,14 +140,9 @@ static void parse_status(struct supervisor *k)
 	};
 }
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
 struct supervisor *supervisors_find(struct supervisors *ks, const char *name)
 {
-	struct supervisor **k = tfind(name, &ks->names, by_name);
+	struct supervisor **k = tfind(name, &ks->names, compare_texts);
 
 	return k && (*k)->hello ? *k : NULL;
 }
@@ -284,7 +280,7 @@ static void supervisor_close(struct supervisor *k)
 	int err;
 
 	LIST_REMOVE(k, link);
-	tdelete(k, &k->all->names, by_name);
+	tdelete(k, &k->all->names, compare_texts);
 	while (k->requests)
 		request_end(k->requests, -ENOTCONN, NULL, NULL);
 	if (spoke)
@@ -389,7 +385,7 @@ static int supervisor_add(struct supervisors *ks, const char *name, int fd)
 
 	if (k)
 		snprintf(k->name, sizeof(k->name), "%s", name);
-	if (!k || !tsearch(k, &ks->names, by_name)) {
+	if (!k || !tsearch(k, &ks->names, compare_texts)) {
 		free(k);
 		close(fd);
 		return -ENOMEM;
@@ -407,7 +403,7 @@ int supervisors_connect(struct supervisors *ks, const char *name)
 {
 	int fd;
 
-	if (tfind(name, &ks->names, by_name))
+	if (tfind(name, &ks->names, compare_texts))
 		return 0;
 	fd = supervisor_socket(name);
 	return fd < 0 ? fd : supervisor_add(ks, name, fd);

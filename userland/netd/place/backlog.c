@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/grow.h"
 
 struct backlog_entry {
@@ -21,14 +22,9 @@ struct backlog_cursor {
 	struct backlog_entry *passed; /* no job up to this one can use a node of this size; may be NULL */
 };
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
 static struct backlog_entry *find(struct backlog *b, const char *name)
 {
-	struct backlog_entry **found = tfind(name, &b->names, by_name);
+	struct backlog_entry **found = tfind(name, &b->names, compare_texts);
 
 	return found ? *found : NULL;
 }
@@ -67,7 +63,7 @@ void backlog_remove(struct backlog *b, const char *name)
 		if (b->cursors[i].passed == e)
 			b->cursors[i].passed = TAILQ_PREV(e, backlog_list, link);
 	TAILQ_REMOVE(list_of(b, e), e, link);
-	tdelete(e, &b->names, by_name);
+	tdelete(e, &b->names, compare_texts);
 	b->size--;
 }
 
@@ -93,7 +89,7 @@ void backlog_put(struct backlog *b, const struct queued_job *job)
 	e = must(malloc(sizeof(*e)));
 	e->job = *job;
 	strcpy(e->name, job->name);
-	must(tsearch(e, &b->names, by_name));
+	must(tsearch(e, &b->names, compare_texts));
 	TAILQ_INSERT_TAIL(list_of(b, e), e, link);
 	b->size++;
 }

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-void child_run(uv_loop_t *loop, const char *program, const char *argument, const char *input,
-	       void (*done)(void *arg, const struct spawn_result *result), void *arg)
+void placement_run_child(uv_loop_t *loop, const char *program, const char *argument, const char *input,
+			 void (*done)(void *arg, const struct spawn_result *result), void *arg)
 {
 	char *argv[] = {(char *)program, (char *)argument, NULL}, *env[] = {SPAWN_BASE_ENV, NULL};
 	const struct spawn s = {argv, env, input, 0, SPAWN_CAPTURE, CHILD_MS, done, arg};

@@ -257,7 +257,7 @@ static void begin(struct netd *n, int64_t window_ms)
 	}
 	uv_queue_work(n->loop, &load.work, measure, on_measured);
 	if (access(PROBES_DIR, F_OK) == 0)
-		child_run(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
+		placement_run_child(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
 	else
 		on_probed(NULL, &(struct spawn_result){.output = none});
 }

@@ -181,7 +181,7 @@ void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, 
 	}
 	*r = (struct run){n, s, occasion, app, done, arg};
 	input = question(r);
-	child_run(n->loop, POLICY_PATH, NULL, input, on_answer, r);
+	placement_run_child(n->loop, POLICY_PATH, NULL, input, on_answer, r);
 }
 
 /* ---- clearing a failure on a node that does not run the policy regularly ---- */

@@ -17,6 +17,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -205,7 +206,7 @@ static void warn_if_read_only(const struct run_opts *o, const char *dir)
 int app_image_mount(void)
 {
 	char error[CKPT_ERROR_MAX] = "cannot start a process that mounts the image";
-	int report[2], status = -1;
+	int report[2], status;
 	json_t *shown;
 	pid_t pid;
 
@@ -217,8 +218,7 @@ int app_image_mount(void)
 	if (pid == 0)
 		_exit(mount_in_child(report[1]));
 	close(report[1]);
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	status = child_wait(pid);
 	if (status) {
 		ssize_t n = read(report[0], error, sizeof(error) - 1);
 
@@ -245,23 +245,17 @@ static void release_file(void)
 /* A grandchild deletes the layer, so that neither the supervisor nor a reader of its output has to wait. */
 void app_image_release(void)
 {
-	pid_t pid;
-
 	if (scratch.lock < 0)
 		return;
 	image_scratch_release(&scratch);
 	if (file >= 0)
 		release_file();
-	pid = fork();
-	if (pid == 0) {
-		run_to_null(0, 2);
-		close_range(3, ~0U, 0);
-		if (fork() == 0)
-			image_scratch_sweep();
-		_exit(0);
-	}
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	if (!child_fork_detached())
+		return;
+	run_to_null(0, 2);
+	close_range(3, ~0U, 0);
+	image_scratch_sweep();
+	_exit(0);
 }
 
 void app_image_open_pipe(int pipe)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/child.h"
 
 #define BLOCKED_TRIES 200 /* of 1 ms each */
 #define STOP_TRIES    3	  /* the thread may stop in the middle of a fork */
@@ -73,7 +74,7 @@ static enum disposition lasting_disposition(pid_t pid, int sig)
 static bool is_unhandled_when_stopped(pid_t pid, int sig)
 {
 	pid_t tracer = fork();
-	int status = 1;
+	int status;
 	siginfo_t info;
 
 	if (tracer == 0) {
@@ -84,10 +85,9 @@ static bool is_unhandled_when_stopped(pid_t pid, int sig)
 		waitid(P_PID, (id_t)pid, &info, WSTOPPED | WEXITED | WNOWAIT | __WALL);
 		_exit(disposition_of(pid, sig) != UNHANDLED);
 	}
-	while (tracer > 0 && waitpid(tracer, &status, 0) < 0 && errno == EINTR)
-		;
+	status = child_wait(tracer);
 	/* A thread that does not stop is not in sigwait() either, unless it gets no CPU time. */
-	return status == 0 || (WIFSIGNALED(status) && procfs_stat(pid).state == 'D');
+	return status == 0 || (status > 0 && WIFSIGNALED(status) && procfs_stat(pid).state == 'D');
 }
 
 int pid_one_replacement(pid_t pid, int sig)

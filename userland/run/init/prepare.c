@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/child.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/confine.h"
 #include "userland/run/init/daemon.h"
@@ -91,16 +92,15 @@ static void __attribute__((noreturn)) exec_shell(const char *command, const stru
 
 static void run_command(const char *command, const struct user *u)
 {
-	int status = 125 << 8;
-	pid_t pid = fork();
+	const pid_t pid = fork();
+	int status;
 
 	if (pid == 0)
 		exec_shell(command, u);
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	status = child_wait(pid);
 	if (status == 0)
 		return;
-	status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	status = status < 0 ? 125 : WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 	fprintf(stderr, "ssi-run: error: the command of --pre exited with status %d: %s\n", status,
 		command + (*command == INIT_CONFINED));
 	_exit(status);

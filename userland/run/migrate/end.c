@@ -14,6 +14,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/proto/streams.h"
@@ -44,18 +45,12 @@ static void close_inherited_fds(void)
 
 void migrate_data_remove(void)
 {
-	pid_t pid = run.opts.n_data ? fork() : -1;
-
-	if (pid == 0) {
-		if (fork() == 0) {
-			close_inherited_fds();
-			ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
-			data_place_remove(run.opts.data);
-		}
-		_exit(0);
-	}
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	if (!run.opts.n_data || !child_fork_detached())
+		return;
+	close_inherited_fds();
+	ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
+	data_place_remove(run.opts.data);
+	_exit(0);
 }
 
 /* netd repeats this step until it succeeds, provided that the directories are in the replicated table. */

@@ -4,13 +4,12 @@
  * starting it, and some packages do the same in two steps. The stop therefore only leaves a mark, and a start that finds
  * the mark restarts the service.
  */
+#include "userland/lib/util/child.h"
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/unit.h"
@@ -57,21 +56,13 @@ static json_t *ask_netd(const char *cmd, json_t *args)
 	return json_incref(json_object_get(answer, "result"));
 }
 
-static bool run_netctl(const char *const argv[])
-{
-	int status = -1;
-	pid_t pid;
-
-	return posix_spawn(&pid, installed_helper("netctl"), NULL, NULL, (char *const *)argv, environ) == 0 &&
-	       TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) > 0 && !status;
-}
-
 /* An action other than these two is one of the init script, and concerns the log files of this node. */
 static bool act_on_service(const char *action, const char *unit, json_t *service, const char *node,
 			   bool only_here)
 {
 	const bool is_command = !strcmp(action, "reload") || !strcmp(action, "restart");
 	const char *name = field_text(service, "service"), *app = local_instance(service, node);
+	const char *netctl = installed_helper("netctl");
 	char script[NAME_MAX + 16];
 
 	if (!app && (only_here || !is_command)) {
@@ -79,8 +70,9 @@ static bool act_on_service(const char *action, const char *unit, json_t *service
 		return true;
 	}
 	snprintf(script, sizeof(script), "/etc/init.d/%.*s", (int)(strrchr(unit, '.') - unit), unit);
-	return is_command ? run_netctl((const char *[]){"netctl", "service", action, name, NULL})
-			  : run_netctl((const char *[]){"netctl", "enter", app, "--", script, action, NULL});
+	return is_command ? !child_run((const char *[]){netctl, "service", action, name, NULL}, NULL, 0)
+			  : !child_run((const char *[]){netctl, "enter", app, "--", script, action, NULL},
+				       NULL, 0);
 }
 
 /*

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include "userland/lib/util/child.h"
 #include "userland/streams/unix/identity.h"
 
 struct job {
@@ -35,7 +36,6 @@ int as_user(uid_t uid, gid_t gid, const gid_t *groups, size_t n, int (*fn)(void 
 
 	if (pid < 0)
 		return -errno;
-	while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	child_wait(pid);
 	return j.result;
 }

@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +24,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/proto/netdclient.h"
@@ -184,20 +184,9 @@ static void check_pressure(json_t *list)
 /* Run a program with its output discarded. Returns its exit status, or -1 if it cannot be run. */
 static int quiet_run(char *const argv[])
 {
-	posix_spawn_file_actions_t actions;
-	int status = -1, err, fd;
-	pid_t pid;
+	const int status = child_run_silently((const char *const *)argv);
 
-	posix_spawn_file_actions_init(&actions);
-	for (fd = 0; fd < 3; fd++)
-		posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", fd ? O_WRONLY : O_RDONLY, 0);
-	err = posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	if (err)
-		return -1;
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	return WIFEXITED(status) && WEXITSTATUS(status) != 127 ? WEXITSTATUS(status) : -1;
+	return status >= 0 && WIFEXITED(status) && WEXITSTATUS(status) != 127 ? WEXITSTATUS(status) : -1;
 }
 
 static void check_fast_path(json_t *list, char *criu)

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/proto/tmpwatch.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/installed.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
@@ -41,20 +42,15 @@ static int start_watcher(void)
 {
 	const struct sockaddr_un at = {AF_UNIX, TMPWATCH_SOCKET};
 	_close_ int listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0);
-	pid_t pid;
 
 	unlink(TMPWATCH_SOCKET);
 	if (bind(listener, (const struct sockaddr *)&at, sizeof(at)) < 0 ||
 	    chmod(TMPWATCH_SOCKET, 0600) < 0 || listen(listener, SOMAXCONN) < 0)
 		return -1;
-	pid = fork();
-	if (pid == 0) {
-		if (fork() == 0)
-			exec_watcher(listener);
+	if (child_fork_detached()) {
+		exec_watcher(listener);
 		_exit(0);
 	}
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
 	return tmpwatch_connect(START_S);
 }
 

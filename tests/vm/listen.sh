@@ -169,9 +169,8 @@ wait_for "redis answers" 20 answers
 
 step "without the module, port claims are asynchronous"
 on n1 systemctl stop netd
-on n1 sh -c 'rm /sys/fs/bpf/netssi/links/dip_claim_*; ip link del ssi-hold'
-unloaded() { on n1 rmmod ssi_core; }
-wait_for "the module can be unloaded" 20 unloaded
+on n1 netd --unload-core
+on n1 test ! -e /sys/module/ssi_core
 on n1 sh -c 'mkdir -p /etc/modprobe.d; echo "install ssi_core /bin/false" >/etc/modprobe.d/none.conf'
 on n1 systemctl start netd
 wait_get n1 status '.[0].datapath.listen' asynchronous 20

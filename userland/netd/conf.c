@@ -39,6 +39,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CO
 	KEY(CONF_WORD, datapath)     \
 	KEY(CONF_TEXT, watchdog)     \
 	KEY(CONF_WORD, exec)         \
+	KEY(CONF_WORD, list_vips)    \
 	KEY(CONF_WORD, xdp)
 
 static const struct conf_entry {
@@ -135,6 +136,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: datapath \"%s\" is not auto, ebpf or netfilter", path, c->datapath);
 		return -EINVAL;
 	}
+	if (strcmp(c->list_vips, "yes") && strcmp(c->list_vips, "no")) {
+		log_err("%s: list_vips \"%s\" is not yes or no", path, c->list_vips);
+		return -EINVAL;
+	}
 	if (strcmp(c->exec, "yes") && strcmp(c->exec, "no")) {
 		log_err("%s: exec \"%s\" is not yes or no", path, c->exec);
 		return -EINVAL;
@@ -168,6 +173,7 @@ int conf_read(struct netd_conf *c, const char *path)
 	strcpy(c->datapath, "auto");
 	strcpy(c->xdp, "auto");
 	strcpy(c->exec, "yes");
+	strcpy(c->list_vips, "no");
 	c->port = DEFAULT_PORT;
 
 	f = fopen(path, "re");

@@ -29,6 +29,7 @@ struct netd_conf {
 	char datapath[16];
 	char xdp[8];	   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
 	char exec[8];	   /* "yes" or "no": whether `netctl exec` may run commands on this node */
+	char list_vips[8]; /* "yes" or "no": whether each IPv4 VIP is also an address of its interface */
 	char watchdog[64]; /* watchdog device, "" = none */
 	bool insecure;	   /* command line only */
 };

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,13 +16,12 @@
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/un.h>
 #include <time.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "paths.h"
+#include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/kernel/cgroup_files.h"
@@ -38,6 +36,7 @@
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/bpf/dip_module.h"
 #include "userland/netd/host/hold/hold.h"
+#include "userland/netd/host/modules.h"
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/host/source_route.h"
 #include "userland/netd/host/tunnel.h"
@@ -47,7 +46,6 @@
 #include "userland/netd/peers/transport_bearer.h"
 #include "userland/lib/proto/volume.h"
 
-#define MODULE_POLL_MS	 50
 #define MODULE_NOTICE_MS 2000
 #define MODULE_WAIT_MS	 30000
 #define FENCE_EXIT_TRIES 1000 /* of 10 ms each */
@@ -208,23 +206,14 @@ static void remove_cgroups(void)
 }
 
 /* ---- modules, files --------------------------------------------------------------- */
-/*
- * The BPF programs that use the module are already unpinned, but the kernel frees them only a few RCU grace
- * periods later, so retry.
- */
 static int delete_module(const char *name)
 {
-	const struct timespec pause = {.tv_nsec = MODULE_POLL_MS * 1000000L};
+	const int err = module_unload(name, MODULE_NOTICE_MS);
 
-	for (unsigned int waited = 0;; waited += MODULE_POLL_MS) {
-		if (!syscall(SYS_delete_module, name, O_NONBLOCK) || errno == ENOENT)
-			return 0;
-		if (errno != EAGAIN || waited >= MODULE_WAIT_MS)
-			return -errno;
-		if (waited == MODULE_NOTICE_MS)
-			fprintf(stderr, "netd: waiting for the kernel to release module %s ...\n", name);
-		nanosleep(&pause, NULL);
-	}
+	if (err != -EAGAIN)
+		return err;
+	fprintf(stderr, "netd: waiting for the kernel to release module %s ...\n", name);
+	return module_unload(name, MODULE_WAIT_MS);
 }
 
 static void remove_modules(void)
@@ -303,25 +292,36 @@ static void remove_loopback(void)
 
 static void remove_volumes(void)
 {
-	char *argv[] = {"ssi-volume", "--cleanup", NULL};
-	int status = 0, err;
-	pid_t pid;
+	int status;
 
 	if (access(VOLUME_RUN_DIR, F_OK) < 0)
 		return;
-	err = posix_spawnp(&pid, *argv, NULL, NULL, argv, environ);
-	if (!err)
-		waitpid(pid, &status, 0);
-	report(status ? -EBUSY : -err, "the DRBD devices of volumes");
+	status = child_run((const char *const[]){"ssi-volume", "--cleanup", NULL}, NULL, 0);
+	report(status > 0 ? -EBUSY : status, "the DRBD devices of volumes");
+}
+
+static bool refuse_while_running(void)
+{
+	const bool runs = netd_is_running();
+
+	if (runs)
+		fputs("netd: netd is running on this machine; stop it first: `systemctl stop netd`\n",
+		      stderr);
+	return runs;
+}
+
+int leftovers_unload_core(void)
+{
+	if (refuse_while_running())
+		return 1;
+	report(module_unload_core(MODULE_WAIT_MS), "module ssi_core");
+	return failed;
 }
 
 int leftovers_run(void)
 {
-	if (netd_is_running()) {
-		fputs("netd: netd is running on this machine; stop it first: `systemctl stop netd`\n",
-		      stderr);
+	if (refuse_while_running())
 		return 1;
-	}
 	remove_network();
 	remove_tables();
 	remove_kept_programs();

@@ -8,5 +8,7 @@
  * 1.
  */
 int leftovers_run(void);
+/* Implements `netd --unload-core`, which leaves the data path in place. Returns the exit status. */
+int leftovers_unload_core(void);
 
 #endif

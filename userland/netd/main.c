@@ -34,6 +34,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/exec/exec.h"
+#include "userland/netd/host/modules.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/moves.h"
 #include "userland/netd/place/jobs.h"
@@ -81,7 +82,7 @@ static struct {
 } main_state;
 
 static const char usage[] = "Usage: netd [--conf FILE] [--insecure] [--debug]\n"
-			    "       netd --cleanup\n"
+			    "       netd --cleanup | --unload-core\n"
 			    "The daemon of a netssi node, started by netd.service. It stays idle until\n"
 			    "`netctl init` or `netctl join` is run.\n"
 			    "\n"
@@ -89,6 +90,7 @@ static const char usage[] = "Usage: netd [--conf FILE] [--insecure] [--debug]\n"
 			    "  --insecure    do not encrypt peer connections (for tests only)\n"
 			    "  --debug       enable debug logging\n"
 			    "  --cleanup     remove the kernel state left by an earlier netd, then exit\n"
+			    "  --unload-core unload the module ssi_core, then exit\n"
 			    "  --help, --version\n";
 
 static void on_stopped(void *arg);
@@ -440,6 +442,7 @@ static int start_member(struct netd *n)
 
 static int start_datapath(struct netd *n)
 {
+	modules_replace_outdated();
 	return datapath_start(n, &datapath_events);
 }
 
@@ -528,17 +531,15 @@ static int run(struct netd *n)
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {
-		{"conf", required_argument, NULL, 'c'},
-		{"insecure", no_argument, NULL, 'i'},
-		{"debug", no_argument, NULL, 'd'},
-		{"help", no_argument, NULL, 'h'},
-		{"version", no_argument, NULL, 'v'},
-		{"cleanup", no_argument, NULL, 'k'},
-		{},
+		{"conf", required_argument, NULL, 'c'},	 {"insecure", no_argument, NULL, 'i'},
+		{"debug", no_argument, NULL, 'd'},	 {"help", no_argument, NULL, 'h'},
+		{"version", no_argument, NULL, 'v'},	 {"cleanup", no_argument, NULL, 'k'},
+		{"unload-core", no_argument, NULL, 'u'}, {},
 	};
 	struct netd *n = &main_state.netd;
 	const char *conf = CONF_PATH;
-	bool insecure = false, cleanup = false;
+	int (*instead)(void) = NULL;
+	bool insecure = false;
 	int level = LOG_INFO, opt;
 
 	print_init("netd", false);
@@ -555,7 +556,8 @@ int main(int argc, char **argv)
 			level = LOG_DEBUG;
 			break;
 		case 'k':
-			cleanup = true;
+		case 'u':
+			instead = opt == 'k' ? leftovers_run : leftovers_unload_core;
 			break;
 		case 'h':
 			fputs(usage, stdout);
@@ -578,8 +580,8 @@ int main(int argc, char **argv)
 	}
 	log_init("netd", level);
 	fds_lister = open_sockets_and_files;
-	if (cleanup)
-		return print_finish(leftovers_run(), 1);
+	if (instead)
+		return print_finish(instead(), 1);
 	if (conf_read(&n->conf, conf) < 0)
 		return 1;
 	n->conf.insecure = insecure;

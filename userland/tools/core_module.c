@@ -302,7 +302,7 @@ static void check_btf(struct core_module *m, bool loaded)
 	if (!m->claims)
 		refuse(&m->module,
 		       "rebuild the module with pahole and the kernel headers installed (make deps), then "
-		       "run `rmmod ssi_core; systemctl restart netd`",
+		       "run `systemctl stop netd; netd --unload-core; systemctl start netd`",
 		       "the kernel queues packets during a migration, but the module has no BTF, so "
 		       "listen() does not wait for the cluster");
 }
@@ -316,9 +316,7 @@ static bool loaded_fits(struct core_module *m)
 	read_line(LOADED "/version", version, sizeof(version));
 	if (atoi(version) == SSI_CORE_VERSION)
 		return true;
-	return refuse(&m->module,
-		      "netd queues packets during a migration until the next boot; to use the module now, "
-		      "run `rmmod ssi_core; systemctl restart netd`",
+	return refuse(&m->module, "run `systemctl restart netd`, which loads the installed module",
 		      "the loaded module is from another release");
 }
 
@@ -342,8 +340,9 @@ bool dip_module_probe(struct module_look *m)
 	if (access("/sys/module/dip", F_OK))
 		return would_load(m);
 	read_line("/sys/module/dip/version", version, sizeof(version));
-	return atoi(version) == DIP_ABI || refuse(m, "run `rmmod dip`; netd then loads the installed module",
-						  "the loaded module is from another release");
+	return atoi(version) == DIP_ABI ||
+	       refuse(m, "run `systemctl restart netd`, which loads the installed module",
+		      "the loaded module is from another release");
 }
 
 bool dynstream_module_probe(struct module_look *m)

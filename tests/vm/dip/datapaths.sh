@@ -121,6 +121,13 @@ wait $inside || fail "the node's own connection broke"
 on client pkill -TERM -x count-udp
 wait $large || fail "datagrams were lost"
 
+step "netd replaces the loaded modules of another release"
+on n2 sh -ec 'echo 0 >/run/version; for module in dip ssi_core; do mount --bind /run/version /sys/module/$module/version; done
+	systemctl restart netd'
+has_path n2 netfilter
+wait_get n2 status '.[0].datapath.hold' ssi_core 20
+assert_eq "$(on n2 journalctl -u netd | grep -c 'reloaded the module')" 2
+
 step "netd --cleanup and deleting the VIP both remove the netfilter hooks"
 on n2 systemctl stop netd
 on n2 sh -c 'netd --cleanup || :' | has 'removed: module dip'

@@ -233,8 +233,9 @@ static int attach_module(struct datapath *dp, struct vip *v)
 	}
 	err = dip_module_attach(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
 	if (err) {
-		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.200s%s", v->link.name,
-			 dip_bpf_error(), err == -EPROTO ? "; rmmod dip" : "");
+		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.160s%s", v->link.name,
+			 dip_bpf_error(),
+			 err == -EPROTO ? "; delete the iptables rules with -j DIP, and restart netd" : "");
 		if (err ==
 		    -EPROTO) /* its tables get no more leases, and it cannot be unloaded while hooked */
 			dip_module_detach(0);

@@ -84,7 +84,8 @@ void vips_host_apply(struct datapath *dp)
 		struct ipaddr addr = vips_addr(v);
 
 		/* With arp_ignore, the kernel answers only for addresses of the interface. */
-		if (v->exposed && vips_host_arp_ignore(v))
+		if (v->exposed && (vips_host_arp_ignore(v) ||
+				   (v->key.family == DIP_INET && !strcmp(dp->netd->conf.list_vips, "yes"))))
 			rtnl_address(dp->rtnl, true, &addr, v->link.index);
 	}
 	keep_nft_tables(dp);

@@ -513,9 +513,9 @@ int __wrap_objects_register(struct kddm *k, struct objects *out)
 	return err ? err : kddm_link(probe.set, &linker, NULL);
 }
 
-int __real_ctl_cluster_start(struct netd *n);
-int __wrap_ctl_cluster_start(struct netd *n);
-int __wrap_ctl_cluster_start(struct netd *n)
+int __real_overview_commands_start(struct netd *n);
+int __wrap_overview_commands_start(struct netd *n);
+int __wrap_overview_commands_start(struct netd *n)
 {
 	probe.netd = n;
 	uv_timer_init(n->loop, &probe.timer);
@@ -524,5 +524,5 @@ int __wrap_ctl_cluster_start(struct netd *n)
 	if (listen_here(n) < 0)
 		return -EIO;
 	uv_unref((uv_handle_t *)&probe.listener);
-	return __real_ctl_cluster_start(n);
+	return __real_overview_commands_start(n);
 }

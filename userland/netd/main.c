@@ -19,7 +19,6 @@
 #include <unistd.h>
 
 #include "leftovers.h"
-#include "ctl_cluster.h"
 #include "netd.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -31,6 +30,7 @@
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/checkpoints/checkpoint.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/cluster/cluster_cmd.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/exec/exec.h"
@@ -477,8 +477,10 @@ static int start_parts(struct netd *n)
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_start},
 		{"restarts", restart_start},
-		{"cluster commands", ctl_cluster_start},
-		{"key commands", ctl_key_start},
+		{"membership commands", membership_commands_start},
+		{"setting commands", setting_commands_start},
+		{"overview commands", overview_commands_start},
+		{"key commands", key_commands_start},
 		{"exec", exec_start},
 		{"rolling operations", rolling_state_start},
 		{"explain", explain_start},

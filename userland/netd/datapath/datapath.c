@@ -20,6 +20,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
 #include "userland/netd/member/member.h"
+#include "vips_list.h"
 
 #define SETTLE_MS 50
 #define RETRY_MS  2000
@@ -297,6 +298,7 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	if (group_heartbeat_start(dp))
 		datapath_set_error(dp, "cannot start heartbeats for load-balanced ports");
 	vips_cmd_start(dp);
+	vips_list_start(dp);
 	vips_xdp_start(dp);
 	if (front_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");

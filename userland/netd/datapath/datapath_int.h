@@ -21,7 +21,8 @@
  *   vips_xdp.c          enables native XDP, one node at a time
  *   front.h             VIPs in director mode
  *   reach.h             tests that clients reach the VIPs
- *   vips_cmd.c          the commands vip-add, vip-del and vips
+ *   vips_cmd.c          the commands vip-add and vip-del
+ *   vips_list.h         the command vips
  *   vips_check.c        checks that this node can expose a VIP
  *   vips_probe.c        duplicate address detection and announcements
  *   datapath_kept.c     connections kept for a checkpoint

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The commands vip-add, vip-del and vips. vip-add first asks every live node whether it can expose the VIP,
+ * The commands vip-add and vip-del. vip-add first asks every live node whether it can expose the VIP,
  * and writes the entry only if all can, so a VIP is never half configured. A struct request lives until its
  * reply is sent.
  */
-#include "datapath_int.h"
-#include "reach.h"
+#include "vips_list.h"
 
 #include <netinet/in.h>
 #include <errno.h>
@@ -15,7 +14,6 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "ephemeral_ports.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/lib/util/cleanup.h"
@@ -28,7 +26,6 @@
 #include "userland/lib/util/clock.h"
 
 #define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
-#define STATE_MS      5000
 #define APPLIED_MS    5000
 #define TURNS_MS      300000 /* nodes attach XDP one at a time; see vips_xdp.c */
 #define TURN_MS	      500
@@ -36,20 +33,6 @@
 #define HOOKS_MS      70000 /* wait for the director's takeover hooks */
 #define SETTLE_MS     1500  /* wait for a node to recover from a failure to expose the VIP */
 #define POLL_MS	      10
-
-#define NOT_YET "not exposed yet" /* state of a VIP that a node has not applied */
-
-static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
-
-/* Returns an enum vip_mode, or -1. */
-static int mode_of(const char *name)
-{
-	int mode = VIP_TUNNEL;
-
-	while (mode >= 0 && strcmp(name, mode_names[mode]))
-		mode--;
-	return mode;
-}
 
 struct request {
 	struct datapath *dp;
@@ -59,7 +42,6 @@ struct request {
 	bool add;
 	bool check; /* vip-add-check: reply where vip-add would write the entry */
 	bool force; /* skip duplicate address detection */
-	bool given; /* list interfaces as configured; "" means selected by subnet */
 	bool changed;
 	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
 	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
@@ -71,13 +53,6 @@ struct request {
 static struct ipaddr key_addr(const struct vip_key *key)
 {
 	return ipaddr_of(key->family, key->addr);
-}
-
-static const char *addr_text(const struct vip_key *key)
-{
-	struct ipaddr addr = key_addr(key);
-
-	return ipaddr_text(&addr);
 }
 
 /*
@@ -98,76 +73,6 @@ static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t 
 	mac[0] = (mac[0] & 0xfc) | 0x02;
 }
 
-/* ---- listing ---- */
-static json_t *node_state(const char *node, json_t *answer, unsigned int index)
-{
-	json_t *list = json_object_get(answer, "vips"), *item, *out;
-	size_t i;
-
-	json_array_foreach(list, i, item)
-	{
-		if (field_int(item, "index") != index)
-			continue;
-		out = json_deep_copy(item);
-		json_object_set_new(out, "node", json_string(node));
-		json_object_del(out, "index");
-		json_object_del(out, "waits");
-		return out;
-	}
-	item = json_object_get(answer, "error");
-	return json_pack("{ss,ss,ss,ss,ss}", "node", node, "dev", "", "datapath", "none", "xdp", "none",
-			 "state", item ? json_string_value(item) : NOT_YET);
-}
-
-static json_t *vip_json(struct datapath *dp, const struct vip_key *key, const struct vip_value *v,
-			json_t *answers)
-{
-	json_t *nodes = json_array(), *answer, *one, *o;
-	const char *name, *state = "up", *dev = v->devs;
-	const struct vip *here = vips_at(dp, v->index);
-	char mac[18];
-
-	json_object_foreach(answers, name, answer)
-	{
-		one = node_state(name, answer, v->index);
-		if (strcmp(field_string(one, "state"), "up"))
-			state = "degraded";
-		json_array_append_new(nodes, one);
-	}
-	if (here && (front_has_problem(dp, here) || reach_has_problem(dp, here)))
-		state = "degraded";
-	if (!dev[0] && v->index < DATAPATH_VIPS)
-		dev = dp->vips[v->index].link.name;
-	mac_text(v->mac, mac);
-	o = json_pack("{ss,si,ss,ss,ss,ss,ss,si}", "addr", addr_text(key), "prefix", v->prefix, "dev", dev,
-		      "mode", mode_names[v->mode <= VIP_TUNNEL ? v->mode : 0], "datapath",
-		      v->datapath ? "netfilter" : "ebpf", "mac", mac, "state", state, "index", v->index);
-	if (here)
-		front_describe(dp, here, o);
-	json_object_set_new(o, "nodes", nodes);
-	ctl_time_set(o, "since", v->since_ms);
-	return o;
-}
-
-static void list_answered(void *arg, json_t *answers)
-{
-	struct request *r = arg;
-	const struct kddm_object *obj;
-	json_t *list = json_array(), *o;
-	struct vip_value v;
-
-	kddm_for_each(r->dp->netd->sets.vips, obj)
-	{
-		object_read(obj, &v, sizeof(v));
-		o = vip_json(r->dp, obj->key, &v, answers);
-		if (r->given)
-			json_object_set_new(o, "dev", json_string(v.devs));
-		json_array_append_new(list, o);
-	}
-	ctl_ok(r->ctl, list);
-	free(r);
-}
-
 static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
 {
 	struct request *r = calloc(1, sizeof(*r));
@@ -179,45 +84,6 @@ static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
 	r->dp = dp;
 	r->ctl = ctl;
 	return r;
-}
-
-static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
-{
-	struct request *r = request_new(arg, ctl);
-	json_t *req = json_object();
-
-	if (r) {
-		r->given = field_true(args, "given");
-		datapath_ask(r->dp, 0, "vip-state", req, STATE_MS, list_answered, r);
-	}
-	json_decref(req);
-}
-
-static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
-{
-	if (v->exposed && ephemeral_ports_pending(dp))
-		return VIP_STARTING;
-	return v->state[0] ? v->state : NOT_YET;
-}
-
-static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct datapath *dp = arg;
-	json_t *list = json_array();
-	char mac[18];
-
-	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = &dp->vips[i];
-
-		if (!v->used)
-			continue;
-		mac_text(v->link.mac, mac);
-		json_array_append_new(list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev",
-						      v->link.name, "datapath", vips_hooks_name(v->hooks),
-						      "mac", mac, "xdp", v->xdp, "state",
-						      vip_own_state(dp, v), "waits", vips_xdp_waits(dp, v)));
-	}
-	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_pending(dp)));
 }
 
 /* ---- completing a request ---- */
@@ -303,7 +169,7 @@ static enum exposure exposure_of(const struct request *r, json_t *answers, json_
 
 		if (unanswered && !r->changed)
 			continue;
-		if (unanswered || !strcmp(state, NOT_YET) || !strcmp(state, VIP_STARTING))
+		if (unanswered || !strcmp(state, VIP_NOT_YET) || !strcmp(state, VIP_STARTING))
 			return EXPOSURE_PENDING;
 		if (strcmp(state, "up"))
 			all = EXPOSURE_FAILED;
@@ -327,7 +193,7 @@ static void done_answered(void *arg, json_t *answers)
 {
 	static const uint64_t patience_ms[] = {[EXPOSURE_FAILED] = SETTLE_MS, [EXPOSURE_PENDING] = EXPOSE_MS};
 	struct request *r = arg;
-	json_t *o = vip_json(r->dp, &r->key, &r->value, answers);
+	json_t *o = vip_to_json(r->dp, &r->key, &r->value, answers);
 	enum exposure exposure = exposure_of(r, answers, o);
 	bool turns = any_turn_pending(r, answers);
 
@@ -372,7 +238,7 @@ static void answer_added(struct request *r)
 		return;
 	}
 	req = json_object();
-	datapath_ask(r->dp, 0, "vip-state", req, STATE_MS, done_answered, r);
+	datapath_ask(r->dp, 0, "vip-state", req, VIP_STATE_MS, done_answered, r);
 	json_decref(req);
 }
 
@@ -384,7 +250,7 @@ static void applied(void *arg, int status)
 		answer_added(r);
 		return;
 	}
-	ctl_ok(r->ctl, json_pack("[{ss,sb}]", "addr", addr_text(&r->key), "changed", 1));
+	ctl_ok(r->ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 1));
 	free(r);
 }
 
@@ -429,7 +295,7 @@ static void committed(void *arg, const struct kddm_result *res)
 		if (!res->op[i])
 			continue;
 		ctl_fail(r->ctl, CTL_FAILED, "check `netctl vips` and try again",
-			 "%s was changed concurrently by another command", addr_text(&r->key));
+			 "%s was changed concurrently by another command", vip_address_text(&r->key));
 		free(r);
 		return;
 	}
@@ -498,7 +364,7 @@ static bool director_supported(struct request *r, json_t *answers)
 		ctl_fail(r->ctl, CTL_FAILED,
 			 "choose an address in a node's subnet; an address that is routed to the nodes needs "
 			 "--mode tunnel",
-			 "no node has an interface in the subnet of %s", addr_text(&r->key));
+			 "no node has an interface in the subnet of %s", vip_address_text(&r->key));
 	return near;
 }
 
@@ -642,16 +508,17 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 			 "an argument is out of range");
 	else if (!ipaddr_is_host(&addr, prefix))
 		ctl_fail(r->ctl, CTL_FAILED, "choose a free host address in the subnet",
-			 "%s is not a host address", addr_text(&r->key));
+			 "%s is not a host address", vip_address_text(&r->key));
 	else if (node_of_addr(r->dp, &addr))
 		ctl_fail(r->ctl, CTL_FAILED, "choose a free address in the subnet",
-			 "%s is the address of node %s", addr_text(&r->key), node_of_addr(r->dp, &addr));
+			 "%s is the address of node %s", vip_address_text(&r->key),
+			 node_of_addr(r->dp, &addr));
 	else if (!dev_wellformed(dev))
 		ctl_fail(r->ctl, CTL_USAGE, "use dev [NODE:]IF", "invalid interface name: %s", dev);
 	else if (!dev_nodes_known(r->dp, dev, unknown))
 		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
 			 unknown);
-	else if (mode_of(mode) < 0)
+	else if (vip_parse_mode(mode) < 0)
 		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel", "unknown mode %s",
 			 mode);
 	else if (strcmp(datapath, "ebpf") && strcmp(datapath, "netfilter"))
@@ -666,7 +533,7 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 	return false;
 good:
 	r->value.prefix = prefix;
-	r->value.mode = (uint8_t)mode_of(mode);
+	r->value.mode = (uint8_t)vip_parse_mode(mode);
 	r->value.datapath = !strcmp(datapath, "netfilter");
 	strcpy(r->value.devs, dev);
 	*mac_given = mac[0];
@@ -681,8 +548,8 @@ static void ask_nodes(struct request *r)
 	json_t *req;
 
 	mac_text(r->value.mac, mac);
-	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", addr_text(&r->key), "prefix", r->value.prefix, "dev",
-			r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
+	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", vip_address_text(&r->key), "prefix", r->value.prefix,
+			"dev", r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
 	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }
@@ -738,7 +605,7 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 		ctl_fail(ctl, CTL_FAILED,
 			 "remove it first with `netctl vip del`, or repeat the parameters that `netctl vips` "
 			 "shows",
-			 "%s is already exposed with different parameters", addr_text(&r->key));
+			 "%s is already exposed with different parameters", vip_address_text(&r->key));
 		free(r);
 		return;
 	}
@@ -808,14 +675,14 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 	}
 	obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	if (!obj) {
-		ctl_ok(ctl, json_pack("[{ss,sb}]", "addr", addr_text(&r->key), "changed", 0));
+		ctl_ok(ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 0));
 		free(r);
 		return;
 	}
 	object_read(obj, &r->value, sizeof(r->value));
 	if (has_migration(r)) {
 		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows no migration, then try again",
-			 "an application on %s is being migrated", addr_text(&r->key));
+			 "an application on %s is being migrated", vip_address_text(&r->key));
 		free(r);
 		return;
 	}
@@ -830,12 +697,10 @@ void vips_cmd_start(struct datapath *dp)
 {
 	struct netd *n = dp->netd;
 
-	ctl_register(n->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
 	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check,
 		     dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp) ||
-	    peer_handle(n->peers, "vip-state", on_state, dp))
+	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

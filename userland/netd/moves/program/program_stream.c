@@ -19,21 +19,6 @@
 
 #define ANSWER_MS 60000 /* allows the receiver to write the last data to disk */
 
-static int read_all(int fd, void *data, size_t len)
-{
-	for (char *at = data; len;) {
-		ssize_t n = read(fd, at, len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return n < 0 ? -errno : -EPIPE;
-		at += n;
-		len -= (size_t)n;
-	}
-	return 0;
-}
-
 /* ---- sender ---- */
 
 static int send_file(int to, const struct program_file *f)
@@ -86,7 +71,7 @@ static int read_reply(int fd, int err, char error[PROGRAM_ERROR])
 
 	if (poll(&p, 1, ANSWER_MS) <= 0)
 		return err ?: -ETIMEDOUT;
-	if (read_all(fd, &answer, sizeof(answer)) < 0)
+	if (read_exactly(fd, &answer, sizeof(answer)) < 0)
 		return err ?: -EPIPE;
 	answer.text[sizeof(answer.text) - 1] = '\0';
 	if (answer.error)
@@ -120,7 +105,7 @@ static int receive_file(int fd, const char *store, const struct program_header *
 					 .mode = h->mode & ALLPERMS,
 					 .size = h->size,
 					 .closed = h->closed};
-	int err = h->path_len && h->path_len < PATH_MAX ? read_all(fd, path, h->path_len) : -EPROTO;
+	int err = h->path_len && h->path_len < PATH_MAX ? read_exactly(fd, path, h->path_len) : -EPROTO;
 
 	if (err)
 		return err;
@@ -148,10 +133,10 @@ int program_stream_receive(int fd, const char *store)
 	struct program_answer answer = {0};
 	struct program_header h = {0};
 	char path[PATH_MAX] = "";
-	int err = read_all(fd, &h, sizeof(h));
+	int err = read_exactly(fd, &h, sizeof(h));
 
 	while (!err && h.size != PROGRAM_END)
-		err = receive_file(fd, store, &h, path) ?: read_all(fd, &h, sizeof(h));
+		err = receive_file(fd, store, &h, path) ?: read_exactly(fd, &h, sizeof(h));
 	answer.error = -err;
 	if (err)
 		snprintf(answer.text, sizeof(answer.text), "cannot store %.400s in %s: %s", path, store,

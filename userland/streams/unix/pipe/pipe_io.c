@@ -15,6 +15,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/write_all.h"
 #include "userland/streams/protocol/messages.h"
 
 #define PAGES 8192 /* extra space, since a write may start and end in mid-page */
@@ -189,14 +190,9 @@ static int read_all(int from, size_t len, struct bytes *out)
 {
 	_free_ char *buf = malloc(len);
 
-	for (size_t at = 0; at < len;) {
-		ssize_t n = buf ? read(from, buf, len - at) : -1;
-
-		if (n <= 0)
-			return -EIO;
-		bytes_add(out, buf, (size_t)n);
-		at += (size_t)n;
-	}
+	if (len && (!buf || read_exactly(from, buf, len) < 0))
+		return -EIO;
+	bytes_add(out, buf, len);
 	return 0;
 }
 

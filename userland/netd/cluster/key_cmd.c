@@ -5,8 +5,8 @@
  */
 #include <stdlib.h>
 
-#include "ctl_cluster.h"
-#include "netd.h"
+#include "cluster_cmd.h"
+#include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 
@@ -64,7 +64,7 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 	member_key_rotate(rot->n->member, (unsigned int)overlap, on_key_rotated, rot);
 }
 
-int ctl_key_start(struct netd *n)
+int key_commands_start(struct netd *n)
 {
 	ctl_register(n->ctl, "key-rotate", CTL_ROOT | CTL_QUORUM, cmd_key_rotate, n);
 	return 0;

@@ -1,0 +1,351 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The commands that change the membership. Each parses its arguments, calls into member.h and replies. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <string.h>
+
+#include "cluster_cmd.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/services/services.h"
+#include "userland/netd/sets/objects.h"
+#include "userland/netd/streams/held.h"
+#include "userland/netd/volumes/volumes.h"
+
+#define TOKEN_TTL_S	3600
+#define TOKEN_TTL_MAX_S (30 * 86400)
+
+/* ---- init, join, leave ---- */
+
+struct change { /* a request waiting for a member_*() callback */
+	struct netd *n;
+	struct ctl_request *r;
+	char left[NODES_NAME_SIZE]; /* for `leave`: name of the leaving node */
+};
+
+static json_t *self_json(struct netd *n, bool changed)
+{
+	struct member_cluster c;
+
+	member_cluster(n->member, &c);
+	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node", member_self_name(n->member),
+			 "cluster", c.id, "transport", c.transport ?: "");
+}
+
+static void changed(void *arg, const struct member_error *error)
+{
+	struct change *ch = arg;
+
+	if (error)
+		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
+	else if (*ch->left)
+		ctl_ok(ch->r, json_pack("[{s:b, s:s}]", "changed", 1, "node", ch->left));
+	else
+		ctl_ok(ch->r, self_json(ch->n, true));
+	free(ch);
+}
+
+/* On allocation failure, fails the request and returns NULL. */
+static struct change *change_new(struct netd *n, struct ctl_request *r)
+{
+	struct change *ch = calloc(1, sizeof(*ch));
+
+	if (!ch) {
+		ctl_fail(r, CTL_FAILED, "free some memory", "out of memory");
+		return NULL;
+	}
+	ch->n = n;
+	ch->r = r;
+	return ch;
+}
+
+/* Command arguments take precedence over the configuration file. */
+static struct member_machine machine_from_args(struct netd *n, json_t *args, const char *addr, bool *bad)
+{
+	struct netd_conf *c = &n->conf;
+
+	return (struct member_machine){
+		.name = ctl_arg_string(args, "name", *c->name ? c->name : NULL, bad),
+		.address = ctl_arg_string(args, addr, *c->address ? c->address : NULL, bad),
+		.bearer = ctl_arg_string(args, "bearer", *c->bearer ? c->bearer : NULL, bad),
+		.transport = *c->transport ? c->transport : NULL,
+		.port = c->port,
+	};
+}
+
+/*
+ * If this node is already a member, complete the request and return true. Repeating init or join under the
+ * same node name succeeds.
+ */
+static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
+{
+	bool bad = false;
+	const char *name = ctl_arg_string(args, "name", NULL, &bad);
+
+	if (member_status(n->member) == MEMBER_IDLE)
+		return false;
+	if (!name || !strcmp(name, member_self_name(n->member)))
+		ctl_ok(r, self_json(n, false));
+	else
+		ctl_fail(r, CTL_FAILED, "leave the cluster first with `netctl leave`",
+			 "this node is already a member of a cluster, as %s", member_self_name(n->member));
+	return true;
+}
+
+static bool node_has_address(struct netd *n, const char *addr)
+{
+	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	const struct kddm_object *obj;
+	struct in6_addr a = {};
+	bool v6 = strchr(addr, ':');
+
+	if (inet_pton(v6 ? AF_INET6 : AF_INET, addr, &a) != 1)
+		return false;
+	kddm_for_each(nodes, obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (v6 ? !memcmp(info->ipv6, &a, sizeof(info->ipv6))
+		       : !memcmp(&info->ipv4, &a, sizeof(info->ipv4)))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Fail the request and return true if this node is a member of a different cluster than the one it is asked
+ * to join.
+ */
+static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
+{
+	if (member_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
+	    member_secret_ours(n->member, secret) || node_has_address(n, addr))
+		return false;
+	ctl_fail(r, CTL_FAILED, "leave the current cluster first with `netctl leave`",
+		 "this node is already a member of another cluster, as %s: neither the address %s nor "
+		 "the token or key belongs to that cluster",
+		 member_self_name(n->member), addr);
+	return true;
+}
+
+static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	struct member_machine machine = machine_from_args(n, args, "addr", &bad);
+	int64_t nodes_min = ctl_arg_int(args, "nodes_min", 0, 0, NODES_MAX, &bad);
+	struct change *ch;
+
+	if (bad) {
+		ctl_fail(r, CTL_USAGE,
+			 "usage: netctl init [--name N] [--addr IP] [--bearer IF] [--nodes-min 0..1023]",
+			 "init: bad arguments");
+		return;
+	}
+	if (reply_if_member(n, r, args))
+		return;
+	ch = change_new(n, r);
+	if (ch)
+		member_init(n->member, &machine, nodes_min, changed, ch);
+}
+
+static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	struct member_machine machine = machine_from_args(n, args, "my_addr", &bad);
+	const char *addr = ctl_arg_string(args, "addr", NULL, &bad);
+	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
+	const char *secret = ctl_arg_string(args, "token", NULL, &bad)
+				     ?: ctl_arg_string(args, "key", NULL, &bad);
+	struct change *ch;
+	char peer[128];
+
+	machine.witness = ctl_arg_bool(args, "witness", &bad);
+	machine.no_vote = ctl_arg_bool(args, "no_vote", &bad);
+	if (machine.witness && machine.no_vote) {
+		ctl_fail(r, CTL_USAGE, "use only one of them",
+			 "join: --witness and --no-vote are mutually exclusive");
+		return;
+	}
+	if (bad || !addr || (!secret && !n->conf.insecure)) {
+		ctl_fail(r, CTL_USAGE, "usage: netctl join ADDR[:PORT] --token-file FILE",
+			 "join: an address and a token or key are required");
+		return;
+	}
+	if (refuse_other_cluster(n, r, addr, secret) || reply_if_member(n, r, args))
+		return;
+	if (port)
+		snprintf(peer, sizeof(peer), strchr(addr, ':') ? "[%.100s]:%d" : "%.100s:%d", addr,
+			 (int)port);
+	else
+		snprintf(peer, sizeof(peer), "%.120s", addr);
+	ch = change_new(n, r);
+	if (ch)
+		member_join(n->member, &machine, peer, secret, changed, ch);
+}
+
+/*
+ * Leaving terminates the applications on this node. To prevent accidents, fail the request and return true
+ * if there are any.
+ */
+static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
+{
+	const struct kddm_object *obj;
+	struct app_value v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		object_read(obj, &v, sizeof(v));
+		if (v.node != member_self(n->member))
+			continue;
+		ctl_fail(r, CTL_FAILED,
+			 "run `netctl drain` or `netctl signal APP TERM` first, or use --force to terminate "
+			 "the application",
+			 "application %.*s is running on this node", (int)obj->key_len,
+			 (const char *)obj->key);
+		return true;
+	}
+	return false;
+}
+
+struct leave_check {
+	struct netd *netd;
+	struct ctl_request *request;
+};
+
+static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, const char *name, bool force)
+{
+	struct change *ch = change_new(n, r);
+
+	if (!ch)
+		return;
+	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_self_name(n->member));
+	if (!*ch->left) /* the node is still joining and has no name yet */
+		strcpy(ch->left, "-");
+	member_leave(n->member, node == member_self(n->member) ? 0 : node, force, changed, ch);
+}
+
+/* Leaving would break the connections that this node relays between applications on other nodes. */
+static void on_relays_listed(void *arg, json_t *list)
+{
+	_free_ struct leave_check *c = arg;
+	json_t *o, *relayed = NULL;
+	size_t i;
+
+	json_array_foreach(list, i, o) relayed = *field_text(o, "via") ? o : relayed;
+	if (relayed)
+		ctl_fail(c->request, CTL_FAILED,
+			 "let the applications reconnect, or use --force to break the connections",
+			 "%s relays connections, such as that of %s to %s; see `netctl streams`",
+			 field_text(relayed, "via"), field_text(relayed, "app"),
+			 field_text(relayed, "peer_app"));
+	else
+		begin_leave(c->netd, c->request, 0, NULL, false);
+	json_decref(list);
+}
+
+static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	const char *name = ctl_arg_string(args, "node", NULL, &bad);
+	bool force = ctl_arg_bool(args, "force", &bad);
+	const struct node_info *info = NULL;
+	uint32_t node;
+
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "usage: netctl leave [NODE] [--force]", "leave: bad arguments");
+		return;
+	}
+	node = name ? member_find(n->member, name) : member_self(n->member);
+	if (name)
+		info = nodes_by_name(kddm_set_by_id(n->kddm, NODES_TYPE_ID), name);
+	if (info && info->state == NODE_LEFT) {
+		ctl_ok(r, json_pack("[{s:b, s:s}]", "changed", 0, "node", name));
+		return;
+	}
+	if (!node && name) {
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
+		return;
+	}
+	if (!force && (volumes_refuse_leave(n, r, node) || services_refuse_leave(n, r, node)))
+		return;
+	if (!node || node != member_self(n->member) || force) {
+		begin_leave(n, r, node, name, force);
+	} else if (!refuse_leave_with_apps(n, r)) {
+		struct leave_check *c = must(malloc(sizeof(*c)));
+
+		*c = (struct leave_check){n, r};
+		held_list(n, node, on_relays_listed, c);
+	}
+}
+
+/* ---- recover ---- */
+
+static void recovered(void *arg, const struct member_error *error, json_t *given_up, json_t *rejoining)
+{
+	struct change *ch = arg;
+
+	if (error)
+		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
+	else
+		ctl_ok(ch->r, json_pack("[{s:b, s:s, s:O, s:O}]", "changed", 1, "node",
+					member_self_name(ch->n->member), "given_up", given_up, "rejoining",
+					rejoining));
+	free(ch);
+}
+
+static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false, force = ctl_arg_bool(args, "force", &bad);
+	struct change *ch;
+
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "usage: netctl recover [--force]", "recover: bad arguments");
+		return;
+	}
+	ch = change_new(n, r);
+	if (ch)
+		member_recover(n->member, force, recovered, ch);
+}
+
+/* ---- token ---- */
+
+static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	int64_t ttl = ctl_arg_int(args, "ttl_s", TOKEN_TTL_S, 1, TOKEN_TTL_MAX_S, &bad);
+	char token[1024];
+	int s;
+
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "the token lifetime is out of range");
+		return;
+	}
+	s = member_token(n->member, ttl, token, sizeof(token));
+	if (s == -ENOTSUP)
+		ctl_fail(r, CTL_FAILED, "join without a token, or start netd without --insecure",
+			 "an insecure cluster does not use tokens");
+	else if (s < 0)
+		ctl_fail_status(r, s, "token");
+	else
+		ctl_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
+				    ctl_time(realtime_ms() + ttl * 1000)));
+}
+
+int membership_commands_start(struct netd *n)
+{
+	ctl_register(n->ctl, "init", CTL_ROOT, cmd_init, n);
+	ctl_register(n->ctl, "join", CTL_ROOT, cmd_join, n);
+	ctl_register(n->ctl, "leave", CTL_ROOT | CTL_MEMBER, cmd_leave, n);
+	ctl_register(n->ctl, "recover", CTL_ROOT | CTL_MEMBER, cmd_recover, n);
+	ctl_register(n->ctl, "token", CTL_ROOT | CTL_QUORUM, cmd_token, n);
+	return 0;
+}

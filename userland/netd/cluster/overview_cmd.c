@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The commands that describe the cluster. Only the leader knows the leases and each node's applied log index. */
+#include <arpa/inet.h>
+#include <string.h>
+#include <sys/utsname.h>
+
+#include "cluster_cmd.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/version.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
+#include "userland/netd/member/member_no_vote.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/report/ctl_status.h"
+#include "userland/netd/sets/objects.h"
+
+#define LEADER_MS 1000 /* after this timeout, `nodes` replies without the leader's data */
+
+/* ---- nodes ---- */
+
+static json_t *address_text(const struct node_info *info)
+{
+	static const unsigned char none[sizeof(info->ipv6)];
+	char text[INET6_ADDRSTRLEN];
+
+	if (info->ipv4)
+		inet_ntop(AF_INET, &info->ipv4, text, sizeof(text));
+	else if (memcmp(info->ipv6, none, sizeof(none)))
+		inet_ntop(AF_INET6, info->ipv6, text, sizeof(text));
+	else
+		return json_null();
+	return json_string(text);
+}
+
+struct node_list {
+	struct netd *n;
+	const char *transport;
+	bool secure;
+	json_t *list;
+};
+
+static void add_node(void *arg, const struct member_node *node)
+{
+	struct node_list *l = arg;
+	const struct node_info *info = node->info;
+	const struct kddm_object *obj =
+		kddm_find(kddm_set_by_id(l->n->kddm, NODES_TYPE_ID), &info->number, sizeof(info->number));
+	char incarnation[24];
+	json_t *o;
+
+	snprintf(incarnation, sizeof(incarnation), "%016llx", (unsigned long long)info->incarnation);
+	o = json_pack("{s:s, s:i, s:s, s:b, s:s, s:s, s:s, s:I, s:o, s:s}", "node", info->name, "id",
+		      (int)info->number, "role", node->role, "leader", node->leader, "state",
+		      nodes_state_name(info->state), "incarnation", incarnation, "transport", l->transport,
+		      "epoch", (json_int_t)(obj ? obj->epoch : 0), "addr", address_text(info), "peer_addr",
+		      info->address);
+	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
+	json_object_set_new(o, "no_vote", json_boolean(member_never_votes(info->raft_id)));
+	json_object_set_new(o, "level", json_integer(member_level(l->n->member, info->number)));
+	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
+	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
+	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));
+	json_object_set_new(o, "drained", json_boolean(member_drained(l->n->member, info->number)));
+	json_object_set_new(o, "self", json_boolean(info->number == member_self(l->n->member)));
+	json_object_set_new(o, "secure", json_boolean(l->secure));
+	json_object_set_new(o, "lease_left_ms",
+			    node->lease_left_ms ? json_integer(node->lease_left_ms) : json_null());
+	json_object_set_new(o, "latency_us",
+			    node->latency_us >= 0 ? json_integer(node->latency_us) : json_null());
+	json_object_set_new(o, "applied", node->applied ? json_integer(node->applied) : json_null());
+	ctl_time_set(o, "since", info->changed_ms);
+	json_array_append_new(l->list, o);
+}
+
+static json_t *nodes_json(struct netd *n)
+{
+	struct node_list l = {.n = n, .list = json_array()};
+	struct member_cluster c;
+
+	member_cluster(n->member, &c);
+	l.transport = c.transport ?: "";
+	l.secure = !c.insecure;
+	member_each(n->member, add_node, &l);
+	return l.list;
+}
+
+/* Fill the null fields of the local rows from the leader's rows. */
+static void fill_gaps(json_t *ours, json_t *theirs)
+{
+	size_t i, k;
+	json_t *a, *b, *value;
+	const char *key;
+
+	json_array_foreach(ours, i, a)
+	{
+		json_array_foreach(theirs, k, b)
+		{
+			if (field_int(a, "id") != field_int(b, "id"))
+				continue;
+			json_object_foreach(a, key, value) if (json_is_null(value) && json_object_get(b, key))
+				json_object_set(a, key, json_object_get(b, key));
+		}
+	}
+}
+
+struct nodes_request {
+	struct netd *n;
+	struct ctl_request *r;
+};
+
+static void on_leader_reply(void *arg, int status, json_t *answer)
+{
+	struct nodes_request *pending = arg;
+	json_t *ours = nodes_json(pending->n);
+
+	if (status == 0)
+		fill_gaps(ours, json_object_get(answer, "nodes"));
+	ctl_ok(pending->r, ours);
+	free(pending);
+}
+
+static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	struct member_cluster c;
+	struct nodes_request *pending;
+	json_t *request;
+
+	member_cluster(n->member, &c);
+	if (!c.leader || member_is_leader(n->member)) {
+		ctl_ok(r, nodes_json(n));
+		return;
+	}
+	pending = must(malloc(sizeof(*pending)));
+	*pending = (struct nodes_request){n, r};
+	request = json_object();
+	peer_call(n->peers, c.leader, "nodes", request, LEADER_MS, on_leader_reply, pending);
+	json_decref(request);
+}
+
+static void peer_nodes(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	peer_call_answer(call, json_pack("{s:o}", "nodes", nodes_json(arg)));
+}
+
+/* ---- sets, status, version ---- */
+
+static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	json_t *list = json_array();
+	struct kddm_set *set;
+	uint16_t id = 0;
+
+	while ((set = kddm_set_at(n->kddm, &id))) {
+		const struct kddm_type *type = kddm_set_type(set);
+		const struct kddm_object *obj;
+		uint64_t bytes = 0, version = 0;
+
+		kddm_for_each(set, obj)
+		{
+			bytes += obj->key_len + obj->value_len;
+			version = obj->version > version ? obj->version : version;
+		}
+		json_array_append_new(list,
+				      json_pack("{s:s, s:i, s:I, s:I, s:I}", "set", type->name, "id",
+						(int)type->id, "objects", (json_int_t)kddm_count(set),
+						"bytes", (json_int_t)bytes, "version", (json_int_t)version));
+	}
+	ctl_ok(r, list);
+}
+
+static void cmd_status(void *arg, struct ctl_request *r, json_t *args)
+{
+	ctl_ok(r, ctl_status_object(arg));
+}
+
+static void cmd_version(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct utsname u;
+
+	uname(&u);
+	ctl_ok(r, json_pack("{s:s, s:s, s:i, s:s}", "program", "netd", "version", SSI_VERSION, "protocol",
+			    SSI_CTL_PROTOCOL, "kernel", u.release));
+}
+
+/* ---- live events ---- */
+
+static void node_event(struct netd *n, const struct kddm_object *obj)
+{
+	const struct node_info *info =
+		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), *(const uint32_t *)obj->key);
+
+	if (info && n->ctl)
+		ctl_publish(n->ctl, "node",
+			    json_pack("{s:s, s:i, s:s}", "node", info->name, "id", (int)info->number, "state",
+				      nodes_state_name(info->state)));
+}
+
+static void node_inserted(void *arg, const struct kddm_object *obj)
+{
+	node_event(arg, obj);
+}
+
+static void node_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	const struct node_info *was = old->value, *is = obj->value;
+
+	if (was->state != is->state || was->incarnation != is->incarnation)
+		node_event(arg, obj);
+}
+
+static const struct kddm_linker node_linker = {
+	.insert = node_inserted,
+	.update = node_updated,
+};
+
+int overview_commands_start(struct netd *n)
+{
+	ctl_register(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);
+	ctl_register(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
+	ctl_register(n->ctl, "status", 0, cmd_status, n);
+	ctl_register(n->ctl, "version", 0, cmd_version, n);
+	return peer_handle(n->peers, "nodes", peer_nodes, n)
+		       ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
+}

@@ -62,7 +62,7 @@ static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *ot
 		return -EAGAIN;
 	}
 	ckpt_events_frozen(others);
-	return ckpt_check_frozen(others, ckpt_data_real(j->data), j->dir, j->error)
+	return ckpt_check_frozen_app(others, ckpt_data_resolve_path(j->data), j->dir, j->error)
 		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 
@@ -71,10 +71,11 @@ static int examine_frozen(struct ckpt_job *j)
 {
 	_verdicts_ verdicts = worker_verdicts_load(j->dir);
 	_free_ pid_t *pids = list_dumped_pids(j),
-		     *workers = worker_verdicts_workers(&verdicts, PIDS_OF_APPLICATION);
-	_free_ pid_t *others = worker_verdicts_others(&verdicts, PIDS_OF_APPLICATION, pids);
-	const int err =
-		j->fastpath ? fastpath_export(pids, workers, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error) : 0;
+		     *workers = worker_verdicts_list_worker_pids(&verdicts, PIDS_OF_APPLICATION);
+	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_APPLICATION, pids);
+	const int err = j->fastpath ? fastpath_export_sockets(pids, workers, j->dir,
+							      j->tcp == CKPT_TCP_IMAGES, j->error)
+				    : 0;
 
 	return err ?: recheck_frozen(j, pids, others);
 }
@@ -85,28 +86,28 @@ static int pack_data(struct ckpt_job *j)
 
 	if (j->data_stream)
 		return ckpt_data_mark_streamed(j->dir, j->error);
-	err = j->rounds ? ckpt_data_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
+	err = j->rounds ? ckpt_data_pack_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
 			: ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
 	return err ?: data_links_save(j->dir, migrated_dirs(j), j->error);
 }
 
 static int pack_directories(struct ckpt_job *j)
 {
-	const int err = pack_data(j) ?: ckpt_data_name(j->dir, migrated_dirs(j), j->error);
+	const int err = pack_data(j) ?: ckpt_data_save_paths(j->dir, migrated_dirs(j), j->error);
 
 	return err || !j->own_ipc ? err : ckpt_shm_pack(j->dir, j->error);
 }
 
 static int tell_tracker(struct ckpt_job *j, enum tracker_news news)
 {
-	tracker_tell(j->memory, news);
+	tracker_send_command(j->memory, news);
 	return 0;
 }
 
 static int await_tracker(struct ckpt_job *j)
 {
 	struct tracker_totals totals = {0};
-	const int err = tracker_await(j->memory, &totals, j->error);
+	const int err = tracker_await_reply(j->memory, &totals, j->error);
 
 	j->memory_before = totals.before;
 	j->memory_frozen = totals.frozen;
@@ -130,16 +131,16 @@ static void find_watched(struct ckpt_job *j, const pid_t *pids)
 {
 	bool complete;
 
-	j->watched = root_watched(pids, j->data, &complete);
+	j->watched = root_list_watched_paths(pids, j->data, &complete);
 }
 
 /*
- * Like criu_end(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
+ * Like criu_finish_process(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
  * had accepted the processes just before, so that state is new.
  */
 static int end_dump(struct criu *criu, int err)
 {
-	int result = criu_end(criu, err);
+	int result = criu_finish_process(criu, err);
 
 	return err == -EAGAIN || (result == -EIO && !strstr(criu->job->error, strerror(ENOSPC))) ? -EAGAIN
 												 : result;
@@ -159,10 +160,10 @@ int ckpt_dump(struct ckpt_job *j)
 		setenv(WORKERS_ENV, "1", 1);
 	aio_use_counter(j->aio_counter);
 	/* CRIU initialises while the application is still running. */
-	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
 	if (j->fastpath)
-		fastpath_load();
-	ckpt_prefault();
+		fastpath_load_iterator();
+	ckpt_prefault_memory();
 	/* The second pass writes what has changed during the first. */
 	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);
 	err = err ?: j->reached(j, CKPT_READY);
@@ -171,14 +172,14 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes here. */
-	err = err ?: criu_until(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
+	err = err ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
 	err = err ?: tell_tracker(j, TRACKER_FROZEN);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: examine_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
-	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
+	err = err ?: criu_run_until_event(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
 	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
 	err = err ?: app_volume_flush(false, j->error); /* CRIU may have created links there */
 	/* The processes stay frozen until it is decided on which node the application resumes. */
@@ -207,6 +208,6 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);
 	return err
-		       ?: ckpt_data_round(j->dir, base, j->data_stream ? NULL : j->data, j->rounds == 0,
-					  false, j->error);
+		       ?: ckpt_data_pack_round(j->dir, base, j->data_stream ? NULL : j->data, j->rounds == 0,
+					       false, j->error);
 }

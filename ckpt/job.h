@@ -106,7 +106,7 @@ int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto);
  * Called from `reached` during a restore. Waits until `fd` is readable. Returns -ECHILD with a message in
  * j->error if CRIU or a restored process exits first.
  */
-int ckpt_restored_wait(struct ckpt_job *j, int fd);
+int ckpt_wait_for_restored(struct ckpt_job *j, int fd);
 
 /*
  * Returns true if the application can be restored as the process tree below `cmd`, without its first

@@ -62,19 +62,19 @@ static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
 	json_t *relayed = o->streams ? json_array() : NULL;
 
 	forget_peers();
-	fastpath_omit(fast == FAST_UNUSED ? NULL : pids, o->dir);
-	late_peers = ckpt_peers(pids, node ?: ckpt_peers_list(), relayed);
+	fastpath_omit_sockets(fast == FAST_UNUSED ? NULL : pids, o->dir);
+	late_peers = ckpt_check_socket_peers(pids, node ?: ckpt_peers_list(), relayed);
 	fds_restrict_end();
 	loopback_detach(relayed, o->streams, o->dir, o->relays_pending);
 	json_decref(relayed);
 }
 
-struct ckpt_open *ckpt_outside_open(const struct ckpt_outside *o, const pid_t *pids)
+struct ckpt_open *ckpt_outside_list_sockets(const struct ckpt_outside *o, const pid_t *pids)
 {
 	struct ckpt_open *all;
 
-	fastpath_omit(pids, o->dir);
-	all = ckpt_open_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
+	fastpath_omit_sockets(pids, o->dir);
+	all = ckpt_open_sockets_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
 	fds_restrict_end();
 	return all;
 }
@@ -90,11 +90,11 @@ int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *con
 	err = err ?: socket_state_prepare(o->dir);
 	if (err < 0)
 		return err;
-	ckpt_options_prepare();
+	ckpt_socket_options_prepare();
 	open_sockets_prepare();
 	ckpt_tasks_prepare();
 	forget_peers();
-	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && (o->workers || fastpath_pays(pids, &n))
+	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && (o->workers || fastpath_is_worthwhile(pids, &n))
 		       ? FAST_CHOSEN
 		       : FAST_UNUSED;
 	fast_sockets = 0;
@@ -106,7 +106,7 @@ bool ckpt_dump_uses_fastpath(void)
 	return fast != FAST_UNUSED;
 }
 
-int ckpt_dump_fast_sockets(void)
+int ckpt_dump_count_fastpath_sockets(void)
 {
 	return fast_sockets;
 }
@@ -115,7 +115,7 @@ pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids)
 {
 	_verdicts_ verdicts = worker_verdicts_load(o->dir);
 
-	return worker_verdicts_others(&verdicts, PIDS_OF_HOST, pids);
+	return worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 }
 
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
@@ -131,9 +131,9 @@ void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
 	inspect_peers(o, pids);
 	if (o->tcp == CKPT_TCP_MODULE)
 		return;
-	all = ckpt_open_read(pids, NULL);
-	ckpt_options_streams(all);
-	ckpt_open_free(all);
+	all = ckpt_open_sockets_read(pids, NULL);
+	ckpt_socket_options_read_tcp(all);
+	ckpt_open_sockets_free(all);
 }
 
 int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
@@ -145,7 +145,7 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
 		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
 		return ckpt_mounts_recheck(pids, error);
-	remedy = ckpt_refusal(late_peers, text, sizeof(text));
+	remedy = ckpt_format_refusal(late_peers, text, sizeof(text));
 	snprintf(error, CKPT_ERROR_MAX, "%s: %s", text, remedy);
 	return -EISCONN;
 }
@@ -163,8 +163,9 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 
 static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 {
-	bool written = ckpt_options_save(all, o->dir) == 0 && unassigned_save(all, o->dir) == 0 &&
-		       ckpt_queues_save(all, o->dir, o->accepts, loopback_take_record) == 0;
+	bool written = ckpt_socket_options_save(all, o->dir) == 0 &&
+		       unassigned_addresses_save(all, o->dir) == 0 &&
+		       ckpt_socket_queues_save(all, o->dir, o->accepts, loopback_take_record) == 0;
 	int err = loopback_send_records(o->streams, o->dir, error);
 
 	if (err || written)
@@ -179,9 +180,9 @@ static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0;
 
 	err = err ?: socket_state_save(all, o->dir, o->streams, error);
-	err = err ?: loopback_detached(error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_detach_result(error) ?: keep_pipes(o, all, stdio, error);
 	if (!err) {
-		dump_losses.listeners = listeners_keep(all, o->streams, o->home, o->dir);
+		dump_losses.listeners = listeners_hand_to_streams(all, o->streams, o->home, o->dir);
 		dump_losses.senders = socket_state_loses_senders();
 	}
 	return err ?: save_sockets(o, all, error);
@@ -204,13 +205,13 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
 
 	if (n < 0)
 		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
-	all = ckpt_outside_open(o, of_criu);
+	all = ckpt_outside_list_sockets(o, of_criu);
 	n = count_fast_sockets(o, of_criu, error)
-		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_connections(all, error));
+		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_connections(all, error));
 	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp, error);
 	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
-	ckpt_pipe_users(all, pipes, users);
-	ckpt_open_free(all);
+	ckpt_count_pipe_users(all, pipes, users);
+	ckpt_open_sockets_free(all);
 	if (err < 0)
 		ckpt_dump_undo(o, pids);
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
@@ -228,14 +229,14 @@ void ckpt_dump_report_losses(const struct ckpt_outside *o)
 	dump_losses = (struct dump_losses){0};
 }
 
-void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids)
+void ckpt_dump_silence_sockets(const struct ckpt_outside *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
 
 	if (!fast_sockets || o->tcp == CKPT_TCP_MODULE)
 		return;
 	fast = FAST_SILENCED;
-	if (fastpath_silence(pids, o->dir, error) < 0) /* only if a process has been killed */
+	if (fastpath_silence_sockets(pids, o->dir, error) < 0) /* only if a process has been killed */
 		o->lost(error, 0, RECONNECT);
 }
 
@@ -246,7 +247,7 @@ static void unblock_loopback(const struct ckpt_outside *o, const pid_t *pids)
 	_free_ pid_t *own = NULL;
 	int err;
 
-	if (ckpt_inner_waits(o->dir))
+	if (ckpt_inner_connections_pending(o->dir))
 		waiting = ckpt_inner_disconnect(pids ?: (own = o->pids()), o->dir);
 	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
 	err = waiting ? ckpt_inner_reconnect(waiting) : 0;
@@ -260,17 +261,17 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 	char error[CKPT_ERROR_MAX];
 
 	if (fast == FAST_SILENCED)
-		fastpath_unsilence(pids, o->dir);
+		fastpath_unsilence_sockets(pids, o->dir);
 	fast = FAST_UNUSED;
 	dump_losses = (struct dump_losses){0};
-	ckpt_queues_drop(true);
+	ckpt_socket_queues_drop(true);
 	unblock_loopback(o, pids);
 	if (socket_state_undo(pids, o->dir) < 0)
 		o->lost("pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
-	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_run(pids, 0, error) >= 0)
+	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_resume(pids, 0, error) >= 0)
 		return;
 	o->lost(error, 0, RECONNECT);
-	ckpt_repair_off(pids);
+	ckpt_tcp_repair_disable(pids);
 }
 
 /* ---- restore ---------------------------------------------------------------------------------------- */
@@ -314,7 +315,7 @@ int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const st
 void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all)
 {
 	char error[CKPT_ERROR_MAX];
-	int err = ckpt_options_load(all, pids, o->dir, error);
+	int err = ckpt_socket_options_load(all, pids, o->dir, error);
 
 	if (err < 0)
 		o->lost(error, err, "give this node the kernel features and network settings of the source");
@@ -329,10 +330,10 @@ static void advance_clocks_again(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
 	/* The clocks of the fast path's connections have been running since they were set. */
-	struct ckpt_open *all = ckpt_outside_open(o, pids);
+	struct ckpt_open *all = ckpt_outside_list_sockets(o, pids);
 
 	advance_clocks(o, all);
-	ckpt_open_free(all);
+	ckpt_open_sockets_free(all);
 }
 
 static void activate_connections(const struct ckpt_outside *o)
@@ -340,17 +341,17 @@ static void activate_connections(const struct ckpt_outside *o)
 	_free_ pid_t *pids = o->pids();
 	char error[CKPT_ERROR_MAX];
 
-	if (ckpt_conns_run(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
+	if (ckpt_conns_resume(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
 		o->lost(error, 0, RECONNECT);
 }
 
 static void activate_passed(const struct ckpt_outside *o)
 {
 	_free_ pid_t *pids = o->pids();
-	struct ckpt_open *all = ckpt_outside_open(o, pids);
+	struct ckpt_open *all = ckpt_outside_list_sockets(o, pids);
 
 	passed_activate(all, (uint32_t)caught_up_ms);
-	ckpt_open_free(all);
+	ckpt_open_sockets_free(all);
 }
 
 void ckpt_restore_connect(const struct ckpt_outside *o)
@@ -374,8 +375,8 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 		activate_passed(o);
 }
 
-void ckpt_resumed(const pid_t *pids, const char *dir)
+void ckpt_finish_resume(const pid_t *pids, const char *dir)
 {
-	ckpt_rt_priority(pids, false);
+	ckpt_set_realtime_priority(pids, false);
 	ckpt_threads_load(pids, dir);
 }

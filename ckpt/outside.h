@@ -13,7 +13,7 @@
  *   restore  restored, frozen  CKPT_HELD   ckpt_restore_check(), ckpt_restore_finish()
  *            about to resume               ckpt_restore_connect()
  *                              CKPT_RUNS
- *   both     running                       ckpt_resumed()
+ *   both     running                       ckpt_finish_resume()
  *
  * Errors are negative errnos, with a message in `error` where that parameter exists. PID lists hold host
  * PIDs and are 0-terminated.
@@ -60,7 +60,7 @@ pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids);
 void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids);
 /*
  * Checks whether the processes have connected to an outside program (-EISCONN) or mounted a file system
- * since ckpt_check(). On error, the dump must be aborted.
+ * since ckpt_find_blockers(). On error, the dump must be aborted.
  */
 int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /*
@@ -74,22 +74,22 @@ int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint
  * Keeps the fast path's sockets from sending a FIN or RST. It can overlap with the transfer, but must precede
  * its end, after which the application survives the death of these processes.
  */
-void ckpt_dump_silence(const struct ckpt_outside *o, const pid_t *pids);
+void ckpt_dump_silence_sockets(const struct ckpt_outside *o, const pid_t *pids);
 /* Reports the losses of ckpt_dump_finish(), once the application has left or its checkpoint is written. */
 void ckpt_dump_report_losses(const struct ckpt_outside *o);
 /* Returns how many of the connections that ckpt_dump_finish() counted take the fast path. */
-int ckpt_dump_fast_sockets(void);
+int ckpt_dump_count_fastpath_sockets(void);
 /*
  * After an aborted dump, resumes the connections that were exported or accepted on the application's
  * behalf.
  */
 void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
 
-/* Lists the fds like ckpt_open_read(), without the connections that the fast path or ssi_core migrates. */
-struct ckpt_open *ckpt_outside_open(const struct ckpt_outside *o, const pid_t *pids);
+/* Lists the fds like ckpt_open_sockets_read(), without the connections that the fast path or ssi_core migrates. */
+struct ckpt_open *ckpt_outside_list_sockets(const struct ckpt_outside *o, const pid_t *pids);
 /*
  * Verifies the restored processes against the images, and then imports their connections, which stay
- * inactive. `all` comes from ckpt_outside_open().
+ * inactive. `all` comes from ckpt_outside_list_sockets().
  */
 int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
 		       char error[CKPT_ERROR_MAX]);
@@ -99,6 +99,6 @@ void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const 
 void ckpt_restore_connect(const struct ckpt_outside *o);
 
 /* Restores the scheduling attributes of the threads once the processes are running. */
-void ckpt_resumed(const pid_t *pids, const char *dir);
+void ckpt_finish_resume(const pid_t *pids, const char *dir);
 
 #endif

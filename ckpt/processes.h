@@ -13,15 +13,15 @@
  * Forks with this PID in the innermost namespace, or with the next free one, so that CRIU stays clear of
  * the application's PIDs. Returns -errno on failure.
  */
-pid_t ckpt_fork_at(pid_t pid);
+pid_t ckpt_fork_with_pid(pid_t pid);
 
 /* Returns a thread's state as ps(1) shows it, or 'X' if it has exited. */
-char ckpt_state(pid_t tid);
+char ckpt_process_state(pid_t tid);
 /* Returns the tracer of the first process, normally CRIU, or 0. */
-pid_t ckpt_tracer(const pid_t *pids);
-bool ckpt_traced(const pid_t *pids);
+pid_t ckpt_find_tracer(const pid_t *pids);
+bool ckpt_process_is_traced(const pid_t *pids);
 /* Returns true if all threads are traced. */
-bool ckpt_all_traced(const pid_t *pids);
+bool ckpt_all_threads_are_traced(const pid_t *pids);
 
 /*
  * Real-time priorities during the freeze. The frozen processes get the lower one so that they cannot delay
@@ -30,9 +30,9 @@ bool ckpt_all_traced(const pid_t *pids);
 #define CKPT_RT_PRIORITY_FROZEN 1
 #define CKPT_RT_PRIORITY	2
 /* Boosts all threads to CKPT_RT_PRIORITY_FROZEN, or removes the boost. */
-void ckpt_rt_priority(const pid_t *pids, bool on);
+void ckpt_set_realtime_priority(const pid_t *pids, bool on);
 /* Prefaults the caller's stack and heap before the freeze begins. */
-void ckpt_prefault(void);
+void ckpt_prefault_memory(void);
 /*
  * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_threads_save() writes
  * them to `dir` before the freeze and returns 0 or -errno. ckpt_threads_load() restores them when the

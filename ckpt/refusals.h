@@ -29,10 +29,10 @@
  *   parted    receives the refusals that do not apply if both nodes run ssi-streams; may be NULL
  *   notes     receives, in the same format, the state that is not migrated; may be NULL
  */
-json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *split_conns, json_t *notes);
+json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
+			   bool ipc_host, json_t *split_conns, json_t *notes);
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
-const char *ckpt_refusal(json_t *list, char *out, size_t size);
+const char *ckpt_format_refusal(json_t *list, char *out, size_t size);
 /*
  * Returns the resources that the target must provide, except files in the `data` directories. The caller
  * frees the result. The keys are:
@@ -65,24 +65,24 @@ const char *ckpt_refusal(json_t *list, char *out, size_t size);
  *   *TEXT          something that the target tries out: {"kind"}; see netd/moves/check/move_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
-json_t *ckpt_files(const pid_t *pids, char *const *data);
+json_t *ckpt_list_needed_files(const pid_t *pids, char *const *data);
 
 /*
  * Checks that are repeated during the freeze.
  *
- * ckpt_peers() returns the ckpt_check() refusals for connections to outside programs that cannot be
+ * ckpt_check_socket_peers() returns the ckpt_find_blockers() refusals for connections to outside programs that cannot be
  * relayed; the caller frees them. If `follow` is not NULL, it receives the relayable connections in the
  * format of loopback_detach(). It takes `node`, which is the result of ckpt_peers_list().
  *
  * ckpt_mounts_recheck() returns -errno with a message in `error` if the program has mounted a file system
- * since ckpt_check(), because that mount would be lost.
+ * since ckpt_find_blockers(), because that mount would be lost.
  */
 struct peers;
 struct peers *ckpt_peers_list(void);
 void ckpt_peers_free(struct peers *node);
-json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow);
+json_t *ckpt_check_socket_peers(const pid_t *pids, struct peers *node, json_t *follow);
 int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
-json_t *ckpt_frozen_notes(const char *images);
+json_t *ckpt_collect_frozen_notes(const char *images);
 
 #endif

@@ -68,15 +68,15 @@ static long skip_pids_past_self(void)
 /* Patches the images for cases that CRIU would restore incorrectly. */
 static int patch_images(struct ckpt_job *j)
 {
-	int err = ckpt_reserved_mark(j->dir);
+	int err = ckpt_mark_reserved_mappings(j->dir);
 
-	err = err ?: ckpt_page_counts_patch(j->dir) ?: ckpt_capabilities_patch(j->dir);
+	err = err ?: ckpt_patch_page_counts(j->dir) ?: ckpt_capabilities_patch(j->dir);
 	err = err ?: socket_state_patch(j->dir);
 	err = err ?: (nested_pids() ? 0 : adopt_mark(j->dir, j->root));
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
-		ckpt_polls_patch(j->dir);
+		ckpt_patch_poll_timeouts(j->dir);
 	return err ?: ckpt_events_patch(j);
 }
 
@@ -111,12 +111,13 @@ static int fix_names(struct ckpt_job *j)
 	int err = ckpt_names_check(j->dir, migrated_dirs(j), j->program, j->error);
 
 	err = err ?: workers_resolve_paths(j->dir, migrated_dirs(j), j->program, j->error);
-	if (!err && j->streams && (err = listeners_mark(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
+	if (!err && j->streams &&
+	    (err = listeners_mark_external(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
 	err = err ?: ckpt_socket_paths_reserve(j->dir, j->error);
 
-	if (!err && (err = ckpt_nofollow(true)) < 0)
+	if (!err && (err = ckpt_set_nofollow(true)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
 			 strerror(-err));
 	return err;
@@ -128,14 +129,14 @@ static int check_stream_reader(struct ckpt_job *j, pid_t criu)
 	if (j->memory < 0 || !criu_lacks_library(criu))
 		return 0;
 	snprintf(j->error, sizeof(j->error), PRELOAD_FAILURE "; see `netctl check`");
-	memory_refuse(j->memory, j->error);
+	memory_refuse_stream(j->memory, j->error);
 	return -ENOTSUP;
 }
 
 /* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */
 static int mount_nested_proc(struct ckpt_job *j, struct criu *criu)
 {
-	int err = nested_pids() ? criu_until(criu, CRIU_FORKED) : 0;
+	int err = nested_pids() ? criu_run_until_event(criu, CRIU_FORKED) : 0;
 
 	if (err || !nested_pids())
 		return err;
@@ -204,7 +205,7 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 	return n;
 }
 
-int ckpt_restored_wait(struct ckpt_job *j, int word)
+int ckpt_wait_for_restored(struct ckpt_job *j, int word)
 {
 	_free_ struct pollfd *fd = calloc(PIDS_MAX + 2, sizeof(*fd));
 	size_t n = fd ? watch_processes(j, fd + 2, PIDS_MAX) + 2 : 0;
@@ -251,7 +252,7 @@ int ckpt_restore(struct ckpt_job *j)
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
-	ckpt_prefault();
+	ckpt_prefault_memory();
 	err = err ?: j->reached(j, CKPT_READY);
 	/*
 	 * The images have arrived. Prepare everything that the processes need, and then give CRIU its first
@@ -262,13 +263,13 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: patch_images(j) ?: home_names_place(j);
 	err = err ?: ckpt_runfiles_make(j->dir, j->error);
 	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error) ?: sandbox_bind_mounts(j->error);
-	err = err ?: fix_names(j) ?: ckpt_locks_available(j->dir, j->error);
+	err = err ?: fix_names(j) ?: ckpt_check_locks_available(j->dir, j->error);
 	err = err ?: peer_plan_prepare(j->dir, criu.pid, j->error);
 	err = err ?: fastpath_restore_begin(j->dir, j->tcp, j->error);
 	if (!err)
 		criu_raise_priority(&criu);
 	err = err ?: mount_nested_proc(j, &criu);
-	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(j->error);
+	err = err ?: criu_run_until_event(&criu, CRIU_RESTORED) ?: fastpath_restore_check(j->error);
 	err = err ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
@@ -281,18 +282,18 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (!err)
 		value_write(last_pid, LAST_PID);
-	err = err ?: criu_until(&criu, CRIU_COULD_RUN);
+	err = err ?: criu_run_until_event(&criu, CRIU_COULD_RUN);
 	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
 	if (!err)
-		ckpt_nofollow(false);
+		ckpt_set_nofollow(false);
 	err = err ?: sandbox_seal_mounts(j->error) ?: j->reached(j, CKPT_COULD_RUN);
 	if (!err && j->tcp == CKPT_TCP_IMAGES)
 		windows_announce(j->dir);
 	if (!err)
-		fastpath_activate();
+		fastpath_activate_sockets();
 	err = err ?: j->reached(j, CKPT_RESUMES);
-	err = err ?: criu_until(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
-	return criu_end(&criu, err);
+	err = err ?: criu_run_until_event(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
+	return criu_finish_process(&criu, err);
 }
 
 int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto)

@@ -50,7 +50,7 @@ static pid_t *pids_without_workers(void)
 {
 	pid_t *pids = must(hooks.pids());
 
-	workers_remove_from(pids);
+	workers_remove_from_pids(pids);
 	return pids;
 }
 
@@ -73,20 +73,20 @@ void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const 
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
 	segment_use_ipc_of(ipc_init);
 	sender_start(stream, &for_sender);
-	sender_signal(
+	sender_signal_target(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
-	private_start(flags_reader);
+	private_memory_start_tracking(flags_reader);
 }
 
 static uint64_t collect(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = stage == STAGE_ATTACHES ? pids_without_workers() : NULL;
-	const uint64_t bytes = private_collect(pids, stage);
+	const uint64_t bytes = private_memory_collect_changes(pids, stage);
 
-	return bytes + (interrupted(0) ? 0 : shared_collect(&hooks, stage));
+	return bytes + (interrupted(0) ? 0 : shared_memory_collect_changes(&hooks, stage));
 }
 
-/* A page is read only after every write that began before its protection has ended. Returns as private_send(). */
+/* A page is read only after every write that began before its protection has ended. Returns as private_memory_send(). */
 static uint64_t running_round(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = must(hooks.pids());
@@ -98,14 +98,14 @@ static uint64_t running_round(enum tracker_stage stage)
 	if (interrupted(0))
 		return 0;
 	marked = collect(stage);
-	sender_begin(marked + shared_compared_bytes());
+	sender_begin(marked + shared_memory_compared_bytes());
 	pids = must(hooks.pids());
-	settled = !interrupted(0) && settle_calls(pids, interrupted) &&
-		  settle_aio(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
-	missed = private_send(stage, !settled);
-	shared_send(!settled);
+	settled = !interrupted(0) && wait_for_running_syscalls(pids, interrupted) &&
+		  wait_for_aio_requests(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
+	missed = private_memory_send(stage, !settled);
+	shared_memory_send(!settled);
 	if (!interrupted(0))
-		sender_signal(MEMORY_SYNC);
+		sender_signal_target(MEMORY_SYNC);
 	return missed;
 }
 
@@ -132,14 +132,15 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 		const uint64_t missed = running_round(STAGE_ATTACHES);
 
 		round->left = collect(STAGE_FOLLOWS);
-		if (missed + excess(round->left, 2 * sender_read_bytes()) <= MISSED_MAX_BYTES)
+		if (missed + bytes_above_limit(round->left, 2 * sender_read_bytes()) <= MISSED_MAX_BYTES)
 			break;
 	}
 	round->bytes = sender_take_bytes();
 	pids = pids_without_workers();
 	resident_bytes(pids, &anonymous, &shared);
-	round->untracked = excess(anonymous, private_bytes()) + shared_left_bytes(*pids, shared);
-	round->untracked += (shared_compared_bytes() + workers_own_bytes()) / COMPARE_SPEEDUP;
+	round->untracked = bytes_above_limit(anonymous, private_memory_bytes()) +
+			   shared_memory_remaining_bytes(*pids, shared);
+	round->untracked += (shared_memory_compared_bytes() + workers_own_bytes()) / COMPARE_SPEEDUP;
 	return result(error);
 }
 
@@ -149,7 +150,7 @@ static void follow(int worker)
 	int64_t ms;
 
 	interrupter = worker;
-	sender_signal(MEMORY_URGENT);
+	sender_signal_target(MEMORY_URGENT);
 	do {
 		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 		running_round(STAGE_FOLLOWS);
@@ -175,8 +176,8 @@ static void add_process(struct plan *plan, pid_t pid)
 	e.process.session = inner_id(pid, "NSsid");
 	if (e.pid != 1)
 		e.process.parent = inner_id(parent, "NSpid");
-	plan_add(plan, &e);
-	private_plan(plan, pid);
+	plan_add_entry(plan, &e);
+	private_memory_add_to_plan(plan, pid);
 }
 
 static void write_plan(const char *images)
@@ -186,14 +187,14 @@ static void write_plan(const char *images)
 	struct plan plan = {0};
 	int err;
 
-	private_forget_others(pids);
-	private_leave_forked(pids);
+	private_memory_forget_other_processes(pids);
+	private_memory_skip_forked(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
 	plan_link_processes(&plan);
 	workers_add_to_plan(&plan);
-	shared_plan(&plan);
-	shared_omit_files(dir);
+	shared_memory_add_to_plan(&plan);
+	shared_memory_omit_files(dir);
 	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
 	if (err)
 		sender_fail(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images, strerror(-err));
@@ -203,10 +204,10 @@ static void write_plan(const char *images)
 static void last_round(const char *images)
 {
 	sender_begin(collect(STAGE_FROZEN));
-	private_send(STAGE_FROZEN, false);
-	shared_send(false);
+	private_memory_send(STAGE_FROZEN, false);
+	shared_memory_send(false);
 	workers_write_image(images);
-	sender_signal(MEMORY_URGENT); /* flushes the stream */
+	sender_signal_target(MEMORY_URGENT); /* flushes the stream */
 }
 
 /* The kernel writes to a thread's rseq area whenever CRIU lets the thread run. */
@@ -215,14 +216,14 @@ static void after_dump(const char *images, bool verify)
 	_free_ pid_t *others = pids_without_workers();
 
 	workers_check_dump(images, others);
-	private_collect(NULL, STAGE_DUMPED);
-	private_send(STAGE_DUMPED, false);
-	shared_name_files();
+	private_memory_collect_changes(NULL, STAGE_DUMPED);
+	private_memory_send(STAGE_DUMPED, false);
+	shared_memory_name_files();
 	if (verify) {
-		private_verify();
-		shared_verify();
+		private_memory_verify_pages();
+		shared_memory_verify_pages();
 	}
-	sender_signal(MEMORY_END);
+	sender_signal_target(MEMORY_END);
 }
 
 static bool hear(int worker, enum tracker_news expected)
@@ -304,13 +305,13 @@ void tracker_prepare_criu(unsigned int flags_reader)
 	setenv(MEMORY_FLAGS_ENV, id, 1);
 }
 
-void tracker_tell(int tracker, enum tracker_news news)
+void tracker_send_command(int tracker, enum tracker_news news)
 {
 	if (tracker >= 0)
 		send(tracker, &(char){(char)news}, 1, MSG_NOSIGNAL);
 }
 
-int tracker_await(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX])
+int tracker_await_reply(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX])
 {
 	struct reply reply;
 	ssize_t n;

@@ -9,10 +9,10 @@
  *   worker                      tracker
  *   CRIU stops the processes    examines the children that CRIU offers (workers/offer.h)
  *   tracker_tell(FROZEN)        writes the plan (plan.h), and replies
- *   tracker_await()
+ *   tracker_await_reply()
  *   CRIU dumps the rest         sends the last round, and describes the worker processes
  *   tracker_tell(DUMPED)        sends what CRIU's code in the processes has changed, and replies
- *   tracker_await()             once the target has everything
+ *   tracker_await_reply()             once the target has everything
  */
 #ifndef SSI_CKPT_TRACKER_H
 #define SSI_CKPT_TRACKER_H
@@ -52,8 +52,8 @@ struct tracker_totals {
 
 /* Call before CRIU starts. `flags_reader` is 0 if there is no tracker. */
 void tracker_prepare_criu(unsigned int flags_reader);
-void tracker_tell(int tracker, enum tracker_news news);
+void tracker_send_command(int tracker, enum tracker_news news);
 /* Returns 0, or -errno with a message in `error`. -EAGAIN means that another attempt may succeed. */
-int tracker_await(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX]);
+int tracker_await_reply(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -59,33 +59,35 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 					   "inotify",	"[fanotify]",  "[pidfd]"};
 	char reason[128];
 
-	if (strcmp(kind, "inotify") == 0 && check_watches(c, f))
-		check_refuse_fd(c, f,
-				"an inotify watch on a file system without file handles, such as an overlay "
-				"or /proc, cannot be migrated",
-				"configure the program to poll, or to watch files on another file system");
-	else if (strcmp(kind, "[fanotify]") == 0 && check_watches(c, f))
-		check_refuse_fd(c, f,
-				"a fanotify mark on a file system without file handles, such as an overlay, "
-				"cannot be migrated",
-				"put the watched files on another file system");
+	if (strcmp(kind, "inotify") == 0 && check_inotify_watches(c, f))
+		check_add_fd_refusal(
+			c, f,
+			"an inotify watch on a file system without file handles, such as an overlay "
+			"or /proc, cannot be migrated",
+			"configure the program to poll, or to watch files on another file system");
+	else if (strcmp(kind, "[fanotify]") == 0 && check_inotify_watches(c, f))
+		check_add_fd_refusal(
+			c, f,
+			"a fanotify mark on a file system without file handles, such as an overlay, "
+			"cannot be migrated",
+			"put the watched files on another file system");
 	else if (strcmp(kind, "inotify") == 0 && watches_deleted_file(f))
-		check_refuse_fd(c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
-				"try again after the program has closed the file");
+		check_add_fd_refusal(c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
+				     "try again after the program has closed the file");
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
-		check_refuse_fd(c, f, "an io_uring instance cannot be migrated",
-				"restart the application without --calls all");
+		check_add_fd_refusal(c, f, "an io_uring instance cannot be migrated",
+				     "restart the application without --calls all");
 	else if (strstr(kind, "bpf"))
-		check_refuse_fd(c, f, "BPF maps, programs and links cannot be migrated",
-				"run the program without BPF");
+		check_add_fd_refusal(c, f, "BPF maps, programs and links cannot be migrated",
+				     "run the program without BPF");
 	else if (strstr(kind, "perf_event"))
-		check_refuse_fd(c, f, "a perf event cannot be migrated", "stop profiling the program");
+		check_add_fd_refusal(c, f, "a perf event cannot be migrated", "stop profiling the program");
 	else {
 		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
-		check_refuse_fd(c, f, reason, "make the program close it");
+		check_add_fd_refusal(c, f, reason, "make the program close it");
 	}
 }
 
@@ -109,11 +111,11 @@ static void collect_pipe(void *arg, const struct ckpt_fd *f)
 		return;
 	c->pipe_ends = grow(c->pipe_ends, &c->room_pipe_ends, c->n_pipe_ends * sizeof(*c->pipe_ends),
 			    sizeof(*c->pipe_ends));
-	flags = fds_info(f, "flags: %o");
+	flags = fds_read_fdinfo(f, "flags: %o");
 	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
 	if (flags >= 0 && (flags & O_DIRECT))
-		check_refuse_fd(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
-				"make the program use a plain pipe or a socket");
+		check_add_fd_refusal(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
+				     "make the program use a plain pipe or a socket");
 	c->pipe_ends[c->n_pipe_ends++] = (struct check_pipe){.dev = f->st.st_dev,
 							     .inode = f->st.st_ino,
 							     .named = *f->link == '/',
@@ -126,7 +128,7 @@ static void collect_pipes(struct check *c)
 {
 	size_t n = 0;
 
-	fds_each(c->pids, collect_pipe, c);
+	fds_for_each(c->pids, collect_pipe, c);
 	if (c->n_pipe_ends)
 		qsort(c->pipe_ends, c->n_pipe_ends, sizeof(*c->pipe_ends), by_inode);
 	for (size_t i = 0; i < c->n_pipe_ends; i++) {
@@ -143,7 +145,7 @@ static void collect_pipes(struct check *c)
 /* Returns true if any process holds the other end. */
 static bool other_end_held(const struct ckpt_fd *f, int mode)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	struct pollfd p = {.fd = fd, .events = 0};
 
 	if (fd < 0 || poll(&p, 1, 0) < 0)
@@ -158,7 +160,7 @@ static void name_other_end(struct check *c, const struct ckpt_fd *f)
 	char name[64] = "any program that opens the pipe";
 
 	if (h)
-		check_name_process(h->pid, name, sizeof(name));
+		check_describe_process(h->pid, name, sizeof(name));
 	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
@@ -168,7 +170,8 @@ static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
 
 	if (c->split_conns)
 		c->refusals = c->split_conns;
-	check_refuse_fd(c, f, "the other end of this pipe is held outside the application", CHECK_FOLLOW);
+	check_add_fd_refusal(c, f, "the other end of this pipe is held outside the application",
+			     CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
 	c->refusals = refusals;
@@ -192,9 +195,9 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
 	if (!read && !write)
 		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
-		check_refuse_fd(c, f,
-				"both the application and outside programs read and write this named pipe",
-				"make the program open only one end, or use a socket");
+		check_add_fd_refusal(
+			c, f, "both the application and outside programs read and write this named pipe",
+			"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
 	pipes_note(f->st.st_ino, read, write);
@@ -206,7 +209,7 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
  */
 static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
 {
-	if (!c->split_conns || !pipes_relay_idle || *f->link != '/' || fds_mode(f) != O_RDONLY ||
+	if (!c->split_conns || !pipes_relay_idle || *f->link != '/' || fds_access_mode(f) != O_RDONLY ||
 	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
@@ -226,17 +229,17 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 			check_both_ends(c, f);
 		return;
 	}
-	if (!other_end_held(f, fds_mode(f))) {
+	if (!other_end_held(f, fds_access_mode(f))) {
 		check_writerless_fifo(c, f);
 		return;
 	}
-	if (!check_in_flight(c, f->st.st_ino))
+	if (!check_fds_in_flight(c, f->st.st_ino))
 		refuse_pipe(c, f);
 }
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
-/* check_peers() has sorted the sockets. */
+/* check_socket_peers() has sorted the sockets. */
 static bool is_own_socket(const struct check *c, ino_t inode)
 {
 	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
@@ -271,7 +274,7 @@ static int int_option(int fd, int option)
 /* Only data can be relayed to another node; credentials and passed fds cannot. */
 static bool can_relay(const struct ckpt_fd *f, int fd)
 {
-	return int_option(fd, SO_PASSCRED) == 0 && fds_info(f, "scm_fds: %u") <= 0;
+	return int_option(fd, SO_PASSCRED) == 0 && fds_read_fdinfo(f, "scm_fds: %u") <= 0;
 }
 
 /* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
@@ -282,7 +285,7 @@ static void name_unix_peer(struct check *c, int fd)
 	char name[64] = "a program";
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
-		check_name_process(peer.pid, name, sizeof(name));
+		check_describe_process(peer.pid, name, sizeof(name));
 	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
@@ -309,8 +312,9 @@ static void check_own_peer(struct check *c, const struct ckpt_fd *f, int fd, ino
 	if (unix_pairs_peer(&c->pairs, peer) != f->st.st_ino &&
 	    getpeername(fd, (struct sockaddr *)&name, &len) == 0 &&
 	    len <= offsetof(struct sockaddr_un, sun_path))
-		check_refuse_fd(c, f, "the unnamed peer of this datagram socket has been connected elsewhere",
-				"make the program close this socket");
+		check_add_fd_refusal(c, f,
+				     "the unnamed peer of this datagram socket has been connected elsewhere",
+				     "make the program close this socket");
 }
 
 static void check_fd(void *arg, const struct ckpt_fd *f);
@@ -327,12 +331,12 @@ static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
 		check_own_peer(c, f, fd, peer);
-	if (!peer || is_own_socket(c, peer) || check_in_flight(c, peer))
+	if (!peer || is_own_socket(c, peer) || check_fds_in_flight(c, peer))
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
-	check_refuse_fd(c, f, "this UNIX socket is connected to a process outside the application",
-			CHECK_FOLLOW);
+	check_add_fd_refusal(c, f, "this UNIX socket is connected to a process outside the application",
+			     CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_unix_peer(c, fd);
 	c->refusals = refusals;
@@ -358,13 +362,14 @@ static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 
 	if (poll(&p, 1, 0) > 0)
-		check_refuse_fd(c, f, "this netlink socket has unread messages",
-				"try again after the program has read them");
+		check_add_fd_refusal(c, f, "this netlink socket has unread messages",
+				     "try again after the program has read them");
 	if (has_unsupported_groups(fd))
-		check_refuse_fd(c, f,
-				"a netlink socket that has joined a group above 32, or any group without "
-				"bind(), cannot be migrated",
-				"make the program close it");
+		check_add_fd_refusal(
+			c, f,
+			"a netlink socket that has joined a group above 32, or any group without "
+			"bind(), cannot be migrated",
+			"make the program close it");
 }
 
 static bool has_deleted_interface(int fd)
@@ -377,20 +382,20 @@ static bool has_deleted_interface(int fd)
 
 static void check_socket(struct check *c, const struct ckpt_fd *f)
 {
-	_close_ int fd = open_socket_is_plain(&f->socket) ? -1 : fds_get(f);
+	_close_ int fd = open_socket_is_plain(&f->socket) ? -1 : fds_duplicate(f);
 	char reason[96];
 	int domain;
 
 	if (fd < 0)
 		return;
 	if (has_deleted_interface(fd))
-		check_refuse_fd(c, f, "this socket is bound to an interface that has been deleted",
-				"make the program close it");
+		check_add_fd_refusal(c, f, "this socket is bound to an interface that has been deleted",
+				     "make the program close it");
 	domain = int_option(fd, SO_DOMAIN);
 	switch (domain) {
 	case AF_INET:
 	case AF_INET6:
-		check_inet(c, f, fd);
+		check_inet_socket(c, f, fd);
 		return;
 	case AF_UNIX:
 		check_unix(c, f, fd);
@@ -402,7 +407,7 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 		return;
 	default:
 		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
-		check_refuse_fd(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
+		check_add_fd_refusal(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
 	}
 }
 
@@ -411,7 +416,7 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 /* Returns true if this /dev/tty refers to a pseudoterminal that the program created. */
 static bool is_own_terminal(const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	char path[TERMINAL_NAME];
 
 	return fd >= 0 && terminal_name(fd, f->pid, path);
@@ -431,25 +436,26 @@ static void check_char(struct check *c, const struct ckpt_fd *f)
 	if (major_nr == 5 && minor_nr == 0 && is_own_terminal(f))
 		return;
 	if (major_nr == 4 || major_nr == 5)
-		check_refuse_fd(c, f, "a terminal of this node cannot be migrated",
-				"redirect this fd; only fds 0 to 2 are migrated automatically");
+		check_add_fd_refusal(c, f, "a terminal of this node cannot be migrated",
+				     "redirect this fd; only fds 0 to 2 are migrated automatically");
 	else
-		check_refuse_fd(c, f, "an open device cannot be migrated", "make the program close it");
+		check_add_fd_refusal(c, f, "an open device cannot be migrated", "make the program close it");
 }
 
 /* A private /dev/shm is migrated; the host's is not. */
 static void check_shm(struct check *c, pid_t pid, int fd, const char *path)
 {
 	if (c->ipc_host && strncmp(image_inner(path) ?: path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
-		check_refuse(c, pid, fd, path, "POSIX shared memory shared with the host cannot be migrated",
-			     "restart the application without --ipc host");
+		check_add_refusal(c, pid, fd, path,
+				  "POSIX shared memory shared with the host cannot be migrated",
+				  "restart the application without --ipc host");
 }
 
 static void check_secret(struct check *c, pid_t pid, int fd, const char *path)
 {
 	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
-		check_refuse(c, pid, fd, path, "secret memory (memfd_secret) cannot be migrated",
-			     "configure the program not to use memfd_secret");
+		check_add_refusal(c, pid, fd, path, "secret memory (memfd_secret) cannot be migrated",
+				  "configure the program not to use memfd_secret");
 }
 
 static void check_fd(void *arg, const struct ckpt_fd *f)
@@ -470,9 +476,10 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 	else if (S_ISCHR(f->st.st_mode))
 		check_char(c, f);
 	else if (S_ISBLK(f->st.st_mode))
-		check_refuse_fd(c, f, "an open block device cannot be migrated", "make the program close it");
+		check_add_fd_refusal(c, f, "an open block device cannot be migrated",
+				     "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
-		check_database(c, f);
+		check_database_file(c, f);
 		check_lease(c, f);
 		check_namespace_fd(c, f);
 	}
@@ -485,14 +492,14 @@ static int tracer_of(pid_t pid)
 	return (int)procfs_status(pid, "TracerPid", 0, 0);
 }
 
-pid_t ckpt_tracer(const pid_t *pids)
+pid_t ckpt_find_tracer(const pid_t *pids)
 {
 	return pids && *pids ? tracer_of(*pids) : 0;
 }
 
-bool ckpt_traced(const pid_t *pids)
+bool ckpt_process_is_traced(const pid_t *pids)
 {
-	return ckpt_tracer(pids) != 0;
+	return ckpt_find_tracer(pids) != 0;
 }
 
 /* An exited thread cannot be traced, so it counts as traced. */
@@ -501,7 +508,7 @@ static bool is_traced(pid_t tid)
 	return tracer_of(tid) || check_is_zombie(tid);
 }
 
-bool ckpt_all_traced(const pid_t *pids)
+bool ckpt_all_threads_are_traced(const pid_t *pids)
 {
 	for (; pids && *pids; pids++)
 		proc_each_thread(e, *pids)
@@ -510,7 +517,7 @@ bool ckpt_all_traced(const pid_t *pids)
 	return true;
 }
 
-char ckpt_state(pid_t tid)
+char ckpt_process_state(pid_t tid)
 {
 	return procfs_stat(tid).state;
 }
@@ -522,11 +529,12 @@ char ckpt_state(pid_t tid)
 static void check_code(struct check *c, pid_t pid, const char *rights)
 {
 	if (rights[1] != 'w' && rights[3] == 's')
-		check_refuse(c, pid, -1, "",
-			     "the lowest executable mapping of this process is shared, so CRIU cannot inject "
-			     "its code",
-			     "disable shared executable memory in the program; for PHP, set "
-			     "opcache.jit_buffer_size=0");
+		check_add_refusal(
+			c, pid, -1, "",
+			"the lowest executable mapping of this process is shared, so CRIU cannot inject "
+			"its code",
+			"disable shared executable memory in the program; for PHP, set "
+			"opcache.jit_buffer_size=0");
 }
 
 /* CRIU takes every mapped socket for a packet socket, and aborts on any other. */
@@ -539,8 +547,9 @@ static void check_mapped_socket(struct check *c, pid_t pid, const struct procfs_
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
 	if (getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1) > 0 &&
 	    strcmp(protocol, "PACKET") != 0)
-		check_refuse(c, pid, -1, map->path, "a socket that is mapped into memory cannot be migrated",
-			     "configure the program not to use TCP_ZEROCOPY_RECEIVE");
+		check_add_refusal(c, pid, -1, map->path,
+				  "a socket that is mapped into memory cannot be migrated",
+				  "configure the program not to use TCP_ZEROCOPY_RECEIVE");
 }
 
 /* Checks for memory that is shared with a device or with outside processes. */
@@ -564,20 +573,20 @@ static void check_maps(struct check *c, pid_t pid)
 		check_mapped_socket(c, pid, &map);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
-			check_refuse(c, pid, -1, file, "mapped device memory cannot be migrated",
-				     "make the program unmap and close the device");
+			check_add_refusal(c, pid, -1, file, "mapped device memory cannot be migrated",
+					  "make the program unmap and close the device");
 		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
-			check_refuse(c, pid, -1, file,
-				     "System V shared memory shared with the host cannot be migrated",
-				     "restart the application without --ipc host");
+			check_add_refusal(c, pid, -1, file,
+					  "System V shared memory shared with the host cannot be migrated",
+					  "restart the application without --ipc host");
 		if (strstr(file, "io_uring"))
-			check_refuse(c, pid, -1, file, "an io_uring instance cannot be migrated",
-				     "restart the application without --calls all");
+			check_add_refusal(c, pid, -1, file, "an io_uring instance cannot be migrated",
+					  "restart the application without --calls all");
 	}
 }
 
-json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root, bool ipc_host,
-		   json_t *split_conns, json_t *notes)
+json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
+			   bool ipc_host, json_t *split_conns, json_t *notes)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	struct check c = {.refusals = json_array(),
@@ -589,26 +598,26 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 			  .ipc_host = ipc_host,
 			  .split_conns = split_conns};
 
-	groups_read();
+	multicast_groups_read();
 	check_sockets(&c, true);
-	fds_each(pids, collect_unix, &c);
-	check_peers(&c);
+	fds_for_each(pids, collect_unix, &c);
+	check_socket_peers(&c);
 	check_socket_state(&c);
 	collect_pipes(&c);
-	check_many_pipes(&c);
-	fds_each(pids, check_fd, &c);
-	check_shared(&c);
+	check_pipe_count(&c);
+	fds_for_each(pids, check_fd, &c);
+	check_shared_resources(&c);
 	check_ipc(&c);
 	check_process_tree(&c);
 	check_tasks(&c);
 	check_aio_polls(&c);
 	check_links(&c);
-	check_reopening(&c);
+	check_files_can_be_reopened(&c);
 	if (notes)
-		json_decref(runfiles_survey(&c));
+		json_decref(runfiles_survey_before_freeze(&c));
 	if (pids && *pids) {
 		check_mounts(&c, *pids, data);
-		check_own_mounts(&c);
+		check_app_mounts(&c);
 		check_overlay_watches(&c);
 	}
 	for (const pid_t *p = pids; p && *p; p++) {
@@ -617,8 +626,8 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 		check_signals(&c, *p);
 		check_mappings(&c, *p);
 		if (tracer_of(*p))
-			check_refuse(&c, *p, -1, "", "a debugger is attached to this process",
-				     "detach gdb or strace first");
+			check_add_refusal(&c, *p, -1, "", "a debugger is attached to this process",
+					  "detach gdb or strace first");
 		check_maps(&c, *p);
 	}
 	holders_free(&c.own);
@@ -631,7 +640,7 @@ json_t *ckpt_check(const pid_t *pids, const uint64_t pipes[3], char *const *data
 	return c.refusals;
 }
 
-const char *ckpt_refusal(json_t *list, char *out, size_t size)
+const char *ckpt_format_refusal(json_t *list, char *out, size_t size)
 {
 	json_t *first = json_array_get(list, 0);
 	const char *path = field_string(first, "path");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Internal interface between the parts of ckpt_check(), such as check.c, check_inet.c and check_files.c. */
+/* Internal interface between the parts of ckpt_find_blockers(), such as check.c, check_inet.c and check_files.c. */
 #ifndef SSI_CKPT_CHECK_H
 #define SSI_CKPT_CHECK_H
 
@@ -12,7 +12,7 @@
  * signatures. `fd` is our duplicate of the socket.
  */
 int check_sockets(struct check *c, bool keys);
-void check_inet(struct check *c, const struct ckpt_fd *f, int fd);
+void check_inet_socket(struct check *c, const struct ckpt_fd *f, int fd);
 
 /* check_namespaces.c */
 void check_namespaces(struct check *c, pid_t pid);
@@ -22,31 +22,31 @@ void check_namespace_fd(struct check *c, const struct ckpt_fd *f);
 void check_set_peer_name(struct check *c, const char *who);
 
 /* check_peers.c. Call it after all the application's sockets have been collected. */
-void check_peers(struct check *c);
+void check_socket_peers(struct check *c);
 /* Formats a process for messages, for example "redis-server (pid 12)". */
-void check_name_process(pid_t pid, char *out, size_t size);
+void check_describe_process(pid_t pid, char *out, size_t size);
 /*
  * Returns true if this pipe or connection end is in an SCM_RIGHTS message that the application has not
  * read. It then migrates with the application.
  */
-bool check_in_flight(struct check *c, ino_t inode);
-/* Adds the loopback UDP services that the processes send to, for ckpt_files(). */
-void check_services(json_t *files, const pid_t *pids);
+bool check_fds_in_flight(struct check *c, ino_t inode);
+/* Adds the loopback UDP services that the processes send to, for ckpt_list_needed_files(). */
+void check_loopback_services(json_t *files, const pid_t *pids);
 
 /* check_reopen.c */
-void check_reopening(struct check *c);
+void check_files_can_be_reopened(struct check *c);
 
 /*
- * needs_kernel.c. All add to a ckpt_files() list. needs_path() returns the new entry, for which the target
+ * needs_kernel.c. All add to a ckpt_list_needed_files() list. target_require_path() returns the new entry, for which the target
  * refuses with `reason` and `remedy` if `path` does not exist.
  */
-void needs_kernel(json_t *list, const pid_t *pids);
-json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy);
-void needs_limit(json_t *list, const char *sysctl, long least, long granted);
-void needs_interface(json_t *list, const char *name);
+void target_require_kernel_feature(json_t *list, const pid_t *pids);
+json_t *target_require_path(json_t *list, const char *path, const char *reason, const char *remedy);
+void target_require_limit(json_t *list, const char *sysctl, long least, long granted);
+void target_require_interface(json_t *list, const char *name);
 
 /* needs_network.c */
-void needs_network(json_t *list, const pid_t *pids);
+void target_require_network(json_t *list, const pid_t *pids);
 
 /* check_descriptors.c. check_descriptor() returns true if it has refused the fd. */
 bool check_descriptor(struct check *c, const struct ckpt_fd *f);
@@ -62,37 +62,37 @@ void check_signals(struct check *c, pid_t pid);
 /* check_mappings.c */
 void check_mappings(struct check *c, pid_t pid);
 
-/* check_aio.c. needs_aio_rings() adds to a ckpt_files() list. */
+/* check_aio.c. target_require_aio_rings() adds to a ckpt_list_needed_files() list. */
 void check_aio_polls(struct check *c);
-void needs_aio_rings(json_t *list, const pid_t *pids);
+void target_require_aio_rings(json_t *list, const pid_t *pids);
 
 /* check_family.c */
 void check_process_tree(struct check *c);
 
 /* check_limits.c */
 void check_limits(struct check *c, pid_t pid);
-void check_many_pipes(struct check *c); /* needs pipe_ends */
+void check_pipe_count(struct check *c); /* needs pipe_ends */
 
 /*
  * check_shared.c. check_is_zombie() returns true for a zombie, which shares nothing but compares equal to
  * other zombies in kcmp().
  */
-void check_shared(struct check *c);
+void check_shared_resources(struct check *c);
 bool check_is_zombie(pid_t pid);
 
 /*
- * check_files.c. check_stat_inside() resolves `path` in the process's root. check_watches() returns true if
+ * check_files.c. check_stat_in_app_root() resolves `path` in the process's root. check_inotify_watches() returns true if
  * an inotify fd has watches that CRIU cannot reopen.
  */
-int check_stat_inside(pid_t pid, const char *path, struct stat *st);
-bool check_watches(const struct check *c, const struct ckpt_fd *f);
+int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st);
+bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f);
 void check_overlay_watches(struct check *c);
 /*
- * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database() refuses
+ * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database_file() refuses
  * one that is in a data directory.
  */
 bool check_is_sqlite(const struct ckpt_fd *f);
-void check_database(struct check *c, const struct ckpt_fd *f);
+void check_database_file(struct check *c, const struct ckpt_fd *f);
 /* Refuses mounts below the data directories. */
 void check_mounts(struct check *c, pid_t pid, char *const *data);
 

@@ -19,7 +19,7 @@ void check_aio_polls(struct check *c)
 	aio_use_counter(aio_requests_load());
 	for (const pid_t *p = c->pids; p && *p; p++)
 		if (aio_count_requests(*p, &counts) == 0 && counts.polling)
-			check_refuse(c, *p, -1, "", AIO_POLL_REASON, AIO_POLL_REMEDY);
+			check_add_refusal(c, *p, -1, "", AIO_POLL_REASON, AIO_POLL_REMEDY);
 }
 
 /* CRIU asks io_setup() for this many requests, which gives a ring of the same size. */
@@ -29,7 +29,7 @@ static json_int_t requests_of_ring(const struct procfs_map *ring)
 	       2;
 }
 
-void needs_aio_rings(json_t *list, const pid_t *pids)
+void target_require_aio_rings(json_t *list, const pid_t *pids)
 {
 	json_int_t total = 0, smallest = 0;
 

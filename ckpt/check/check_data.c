@@ -91,14 +91,15 @@ static void check_symlink(const char *path)
 	    !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) || json_object_get(survey.files, to))
 		return;
 	survey.links++;
-	if (S_ISDIR(st.st_mode) && !runfiles_place(real)) /* a temporary directory may migrate too */
+	if (S_ISDIR(st.st_mode) && !runfiles_relative_path(real)) /* a temporary directory may migrate too */
 		json_object_set_new(survey.files, to, json_pack("{ss}", "link", path));
 	if (is_on_shared_storage(real))
 		return;
-	check_note(&survey.check, 0, -1, path,
-		   "this symbolic link leads out of the data directory, and the files there are not migrated",
-		   "also pass the linked directory to ssi-run --data, unless it is "
-		   "on shared storage or identical on all nodes");
+	check_add_note(
+		&survey.check, 0, -1, path,
+		"this symbolic link leads out of the data directory, and the files there are not migrated",
+		"also pass the linked directory to ssi-run --data, unless it is "
+		"on shared storage or identical on all nodes");
 }
 
 /* ---- attributes ---- */
@@ -138,8 +139,8 @@ static void check_flags(const char *path, int fd)
 	snprintf(reason, sizeof(reason),
 		 "the file attributes '%s' are not migrated; other files may have them too", letters);
 	if (n)
-		check_note(&survey.check, 0, -1, path, reason,
-			   "list them with `lsattr -R`, and set them on the target node with chattr");
+		check_add_note(&survey.check, 0, -1, path, reason,
+			       "list them with `lsattr -R`, and set them on the target node with chattr");
 }
 
 /* data_space.c preserves the preallocation of files without holes. */
@@ -153,10 +154,10 @@ static void check_preallocation(const char *path, int fd, const struct stat *st)
 		written += to - from;
 	survey.holes_noted = allocated > written + DATA_SLACK(written);
 	if (survey.holes_noted)
-		check_note(&survey.check, 0, -1, path,
-			   "the preallocated ranges of this sparse file become holes; other files may be "
-			   "affected too",
-			   "keep enough space free on the target node, or run fallocate there");
+		check_add_note(&survey.check, 0, -1, path,
+			       "the preallocated ranges of this sparse file become holes; other files may be "
+			       "affected too",
+			       "keep enough space free on the target node, or run fallocate there");
 }
 
 static void check_attributes(const char *path, const struct stat *st, bool is_top)
@@ -216,7 +217,7 @@ static void walk_directory(const char *name, const char *real)
 	survey.prefix = strlen(real) + 1;
 	survey.current = (struct totals){0};
 	if (nftw(real, check_entry, WALK_DIRS, FTW_PHYS) > 0)
-		check_note(
+		check_add_note(
 			&survey.check, 0, -1, real,
 			"the directory has too many files for a complete check of its size, symbolic links "
 			"and file attributes",
@@ -234,20 +235,20 @@ static void walk_directory(const char *name, const char *real)
 static void check_directory(const char *name, const char *real)
 {
 	if (data_mount_is_tampered(real))
-		check_refuse(&survey.check, 0, -1, real, DATA_TAMPERED_REASON, DATA_TAMPERED_REMEDY);
+		check_add_refusal(&survey.check, 0, -1, real, DATA_TAMPERED_REASON, DATA_TAMPERED_REMEDY);
 	switch (data_watch_find(survey.check.pids, real)) {
 	case DATA_UNWATCHED:
 		walk_directory(name, real);
 		break;
 	case DATA_READS_REPORTED:
-		check_note(
+		check_add_note(
 			&survey.check, 0, -1, real,
 			"the application watches reads on this file system with fanotify, so the directory "
 			"is not examined, and all of it is copied during the freeze",
 			"put the watched files on another file system if downtime matters");
 		break;
 	case DATA_READS_GUARDED:
-		check_refuse(
+		check_add_refusal(
 			&survey.check, 0, -1, real,
 			"copying the directory needs the permission of the application's fanotify group, "
 			"which cannot answer while the application is frozen",
@@ -262,7 +263,7 @@ void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply)
 	survey = (struct survey){.check = {.refusals = refusals,
 					   .notes = json_object_get(reply, "notes"),
 					   .pids = pids,
-					   .data = ckpt_data_real(data)},
+					   .data = ckpt_data_resolve_path(data)},
 				 .files = json_object_get(reply, "files"),
 				 .names = data,
 				 .is_migration = json_object_get(reply, "size"),

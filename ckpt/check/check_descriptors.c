@@ -32,7 +32,7 @@ static bool is_unusable_path(const struct ckpt_fd *f)
 	if (!(S_ISSOCK(f->st.st_mode) && *f->link == '/') && !S_ISFIFO(f->st.st_mode) &&
 	    !is_terminal_or_device(&f->st) && strncmp(f->link, "/memfd:", 7) != 0)
 		return false;
-	flags = fds_info(f, "flags: %o");
+	flags = fds_read_fdinfo(f, "flags: %o");
 	return flags > 0 && flags & O_PATH;
 }
 
@@ -41,7 +41,7 @@ static bool signals_other_thread(const struct ckpt_fd *f)
 {
 	bool signals = S_ISFIFO(f->st.st_mode) || S_ISSOCK(f->st.st_mode) || is_terminal_or_device(&f->st) ||
 		       strcmp(f->link, "anon_inode:inotify") == 0;
-	_close_ int fd = signals && !open_socket_is_plain(&f->socket) ? fds_get(f) : -1;
+	_close_ int fd = signals && !open_socket_is_plain(&f->socket) ? fds_duplicate(f) : -1;
 	struct f_owner_ex owner = {0};
 
 	return fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.type == F_OWNER_TID && owner.pid &&
@@ -51,17 +51,18 @@ static bool signals_other_thread(const struct ckpt_fd *f)
 bool check_descriptor(struct check *c, const struct ckpt_fd *f)
 {
 	if (is_unusable_path(f))
-		check_refuse_fd(
+		check_add_fd_refusal(
 			c, f, "an O_PATH descriptor for a socket, pipe, terminal or memfd cannot be migrated",
 			"make the program close it");
 	else if (!*f->link)
-		check_refuse_fd(c, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
-				"make the program close it, or move the file");
+		check_add_fd_refusal(c, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
+				     "make the program close it, or move the file");
 	else if (signals_other_thread(f))
-		check_refuse_fd(c, f,
-				"a descriptor that signals a thread other than the main one (F_OWNER_TID) "
-				"cannot be migrated",
-				"make the program direct the signals to its process with F_SETOWN");
+		check_add_fd_refusal(
+			c, f,
+			"a descriptor that signals a thread other than the main one (F_OWNER_TID) "
+			"cannot be migrated",
+			"make the program direct the signals to its process with F_SETOWN");
 	else
 		return false;
 	return true;
@@ -98,7 +99,7 @@ void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 	bool blocks = false;
 
-	if (poll(&p, 1, 0) != 1 || p.revents & POLLERR || fds_info(f, "scm_fds: %u") <= 0 ||
+	if (poll(&p, 1, 0) != 1 || p.revents & POLLERR || fds_read_fdinfo(f, "scm_fds: %u") <= 0 ||
 	    sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF) >= 0 ||
 	    recvmsg(fd, &m, MSG_PEEK | MSG_DONTWAIT | MSG_CMSG_CLOEXEC) < 0)
 		return;
@@ -113,8 +114,9 @@ void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
 		}
 	}
 	if (blocks)
-		check_refuse_fd(c, f,
-				"an unread message holds a terminal or another descriptor that cannot be "
-				"migrated there",
-				"try again after the program has read the message");
+		check_add_fd_refusal(
+			c, f,
+			"an unread message holds a terminal or another descriptor that cannot be "
+			"migrated there",
+			"try again after the program has read the message");
 }

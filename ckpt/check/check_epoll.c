@@ -125,10 +125,11 @@ static void refuse_entry(struct check *c, const struct ckpt_fd *f, const struct 
 	char name[64];
 
 	snprintf(name, sizeof(name), "former fd %u, inode %lu", e->slot.tfd, e->inode);
-	check_refuse(c, f->pid, f->fd, name,
-		     "an epoll instance still has a file that its process has closed, because another "
-		     "process has it open",
-		     "try again after that process has closed it, or make the program use EPOLL_CTL_DEL");
+	check_add_refusal(
+		c, f->pid, f->fd, name,
+		"an epoll instance still has a file that its process has closed, because another "
+		"process has it open",
+		"try again after that process has closed it, or make the program use EPOLL_CTL_DEL");
 }
 
 /* The program keeps adding and closing files, so an entry counts only if it exists before and after the search. */

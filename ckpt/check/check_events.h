@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The parts of ckpt_check() in check_events.c. */
+/* The parts of ckpt_find_blockers() in check_events.c. */
 #ifndef SSI_CKPT_CHECK_EVENTS_H
 #define SSI_CKPT_CHECK_EVENTS_H
 

@@ -50,9 +50,9 @@ static void check_foreground(struct check *c, pid_t pid)
 	pid_t group = getsid(pid) == pid ? foreground_group(pid) : 0;
 
 	if (group > 0 && kill(-group, 0) < 0 && errno == ESRCH)
-		check_refuse(c, pid, -1, "",
-			     "the foreground process group of this process's terminal has exited",
-			     "try again after the shell has taken the terminal back");
+		check_add_refusal(c, pid, -1, "",
+				  "the foreground process group of this process's terminal has exited",
+				  "try again after the shell has taken the terminal back");
 }
 
 void check_process_tree(struct check *c)
@@ -67,6 +67,6 @@ void check_process_tree(struct check *c)
 		return; /* a process exited during the scan */
 	odd = proctree_find_unrestorable(&all, fds_inner_pid(c->root), &who);
 	if (odd)
-		check_refuse(c, to_host_pid(c->pids, who->pid), -1, who->name, messages[odd].reason,
-			     messages[odd].remedy);
+		check_add_refusal(c, to_host_pid(c->pids, who->pid), -1, who->name, messages[odd].reason,
+				  messages[odd].remedy);
 }

@@ -20,9 +20,9 @@
 #include "ckpt/root/watches.h"
 #include "ckpt/root/app_volume.h"
 
-int check_stat_inside(pid_t pid, const char *path, struct stat *st)
+int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st)
 {
-	_close_ int fd = files_open_inside(pid, path, O_PATH);
+	_close_ int fd = files_open_in_app_root(pid, path, O_PATH);
 
 	return fd < 0 ? -1 : fstat(fd, st);
 }
@@ -60,7 +60,7 @@ static bool is_mounted(pid_t pid, unsigned int device)
 	return false;
 }
 
-bool check_watches(const struct check *c, const struct ckpt_fd *f)
+bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f)
 {
 	unsigned int device, last = 0;
 	unsigned long long inode;
@@ -87,15 +87,16 @@ void check_overlay_watches(struct check *c)
 {
 	bool complete;
 
-	json_decref(root_watched(c->pids, c->data, &complete));
+	json_decref(root_list_watched_paths(c->pids, c->data, &complete));
 	if (!complete && !image_root.file)
-		check_refuse(c, *c->pids, -1, "",
-			     "on a file system without file handles, such as an overlay, a file watch "
-			     "migrates only "
-			     "if it is one of a few hundred in a data directory, and the overlay has xino=on",
-			     "configure the program to poll, or to watch files on another file system");
+		check_add_refusal(
+			c, *c->pids, -1, "",
+			"on a file system without file handles, such as an overlay, a file watch "
+			"migrates only "
+			"if it is one of a few hundred in a data directory, and the overlay has xino=on",
+			"configure the program to poll, or to watch files on another file system");
 	else if (!complete)
-		check_refuse(
+		check_add_refusal(
 			c, *c->pids, -1, IMAGE_ROOT,
 			"the program has inotify watches on deleted files of the image, or on hundreds of "
 			"its files",
@@ -111,7 +112,7 @@ bool check_is_sqlite(const struct ckpt_fd *f)
 	_close_ int fd = -1;
 
 	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head) ||
-	    fds_mode(f) == O_RDONLY)
+	    fds_access_mode(f) == O_RDONLY)
 		return false;
 	fd = fds_reopen(f);
 	return fd >= 0 && pread(fd, head, sizeof(head), 0) == sizeof(head) &&
@@ -123,10 +124,10 @@ bool check_is_sqlite(const struct ckpt_fd *f)
  * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
  * write.
  */
-void check_database(struct check *c, const struct ckpt_fd *f)
+void check_database_file(struct check *c, const struct ckpt_fd *f)
 {
-	if (check_in_data_dirs(c->data, f->link) && !app_volume_is(f->st.st_dev) && check_is_sqlite(f))
-		check_refuse_fd(
+	if (check_in_data_dirs(c->data, f->link) && !app_volume_contains(f->st.st_dev) && check_is_sqlite(f))
+		check_add_fd_refusal(
 			c, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",
 			"keep the database on a volume (netctl volume create, --volume), or make the program "
@@ -148,9 +149,10 @@ void check_mounts(struct check *c, pid_t pid, char *const *data)
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
 		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path) &&
 		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
-			check_refuse(c, pid, -1, mount.path,
-				     "a file system mounted inside a data directory would not be migrated",
-				     "unmount it, or pass each of the neighbouring directories to --data "
-				     "separately");
+			check_add_refusal(
+				c, pid, -1, mount.path,
+				"a file system mounted inside a data directory would not be migrated",
+				"unmount it, or pass each of the neighbouring directories to --data "
+				"separately");
 	}
 }

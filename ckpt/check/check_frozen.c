@@ -30,7 +30,7 @@ static void inspect_file(void *arg, const struct ckpt_file *f)
 
 	check_link(&s->check, f);
 	owners_put(s->out, f);
-	runfiles_put(&s->runfiles, f);
+	runfiles_add_open_file(&s->runfiles, f);
 }
 
 static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
@@ -43,18 +43,20 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 	return first ? -EAGAIN : 0;
 }
 
-int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *images,
+			  char error[CKPT_ERROR_MAX])
 {
 	struct still s = {
 		.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
-		.runfiles = {.data = data, .images = images, .created = created_read(pids), .contents = -1}};
+		.runfiles = {
+			.data = data, .images = images, .created = created_files_read(pids), .contents = -1}};
 	char path[PATH_MAX];
 	int err, late;
 
 	snprintf(path, sizeof(path), "%s/" OWNERS_FILE, images);
 	s.out = fopen(path, "we");
 	if (s.out)
-		files_each(pids, inspect_file, &s);
+		files_for_each(pids, inspect_file, &s);
 	if (!s.out || ferror(s.out) | (fclose(s.out) != 0)) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
 		err = -EIO;
@@ -62,8 +64,8 @@ int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, 
 		err = report_first_refusal(s.check.refusals, error);
 	}
 	if (!err)
-		runfiles_put_closed(&s.runfiles, &s.check);
-	late = runfiles_end(&s.runfiles, err ? NULL : error);
+		runfiles_add_closed_file(&s.runfiles, &s.check);
+	late = runfiles_finish_list(&s.runfiles, err ? NULL : error);
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
 	if (json_array_size(s.check.notes))
 		json_dump_file(s.check.notes, path, JSON_COMPACT);
@@ -72,7 +74,7 @@ int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, 
 	return err ?: late;
 }
 
-json_t *ckpt_frozen_notes(const char *images)
+json_t *ckpt_collect_frozen_notes(const char *images)
 {
 	char path[PATH_MAX];
 

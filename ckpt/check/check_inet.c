@@ -43,7 +43,7 @@ static void take_keys(struct check *c, const struct nlmsghdr *nlh)
 
 static bool is_remote(const struct peer *s)
 {
-	return s->rport && !peers_loopback(&s->laddr) && !peers_loopback(&s->raddr) &&
+	return s->rport && !peers_is_loopback(&s->laddr) && !peers_is_loopback(&s->raddr) &&
 	       !IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr);
 }
 
@@ -74,9 +74,9 @@ static int take_udp(const struct nlmsghdr *nlh, void *arg)
  */
 int check_sockets(struct check *c, bool keys)
 {
-	int err = diag_each(IPPROTO_TCP, ~(1U << TIME_WAIT), keys, take_tcp, c);
+	int err = sock_diag_for_each(IPPROTO_TCP, ~(1U << TIME_WAIT), keys, take_tcp, c);
 
-	diag_each(IPPROTO_UDP, ~0U, false, take_udp, c);
+	sock_diag_for_each(IPPROTO_UDP, ~0U, false, take_udp, c);
 	return err;
 }
 
@@ -101,16 +101,17 @@ static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
 	struct pollfd urgent = {.fd = fd, .events = POLLPRI};
 
 	if (has_md5(c, f->st.st_ino))
-		check_refuse_fd(c, f, "TCP MD5 signature keys cannot be migrated",
-				"run the program without TCP MD5 signatures");
+		check_add_fd_refusal(c, f, "TCP MD5 signature keys cannot be migrated",
+				     "run the program without TCP MD5 signatures");
 	if (has_ao(fd))
-		check_refuse_fd(c, f, "TCP-AO keys cannot be migrated", "run the program without TCP-AO");
+		check_add_fd_refusal(c, f, "TCP-AO keys cannot be migrated",
+				     "run the program without TCP-AO");
 	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
-		check_refuse_fd(c, f, "unread TCP urgent data cannot be migrated",
-				"try again after the program has read the data");
+		check_add_fd_refusal(c, f, "unread TCP urgent data cannot be migrated",
+				     "try again after the program has read the data");
 	if (check_closed_with_unread(fd))
-		check_refuse_fd(c, f, "unread data on a closed connection cannot be migrated",
-				"try again after the program has read the data");
+		check_add_fd_refusal(c, f, "unread data on a closed connection cannot be migrated",
+				     "try again after the program has read the data");
 }
 
 static bool is_supported(int protocol)
@@ -119,22 +120,23 @@ static bool is_supported(int protocol)
 	       protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6;
 }
 
-void check_inet(struct check *c, const struct ckpt_fd *f, int fd)
+void check_inet_socket(struct check *c, const struct ckpt_fd *f, int fd)
 {
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
 
 	if (protocol == IPPROTO_MPTCP) {
-		check_refuse_fd(c, f, "an MPTCP socket cannot be migrated",
-				"restart the application without --calls all; it then falls back to TCP");
+		check_add_fd_refusal(
+			c, f, "an MPTCP socket cannot be migrated",
+			"restart the application without --calls all; it then falls back to TCP");
 		return;
 	}
 	if (protocol == IPPROTO_SCTP) {
-		check_refuse_fd(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
+		check_add_fd_refusal(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
 		return;
 	}
 	if (!is_supported(protocol) && sockopt_get(fd, SOL_SOCKET, SO_TYPE) != SOCK_RAW)
-		check_refuse_fd(c, f, "CRIU does not support the protocol of this socket",
-				"make the program use TCP or UDP");
+		check_add_fd_refusal(c, f, "CRIU does not support the protocol of this socket",
+				     "make the program use TCP or UDP");
 	else if (protocol == IPPROTO_TCP)
 		check_tcp(c, f, fd);
 	else

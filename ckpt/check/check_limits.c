@@ -38,17 +38,19 @@ static void check_open_files(struct check *c, pid_t pid)
 
 	if (prlimit(pid, RLIMIT_NOFILE, NULL, &files) < 0) {
 		if (errno == EPERM)
-			check_refuse(c, pid, -1, "",
-				     "cannot read the resource limits of another user's process without "
-				     "CAP_SYS_RESOURCE",
-				     "run netd with CAP_SYS_RESOURCE (containers often drop it), or run the "
-				     "program as root");
+			check_add_refusal(
+				c, pid, -1, "",
+				"cannot read the resource limits of another user's process without "
+				"CAP_SYS_RESOURCE",
+				"run netd with CAP_SYS_RESOURCE (containers often drop it), or run the "
+				"program as root");
 	} else if (files.rlim_cur != RLIM_INFINITY &&
 		   count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
-		check_refuse(c, pid, -1, "",
-			     "this process has reached its open file limit, and CRIU needs to open two more "
-			     "files in it",
-			     "try again after it has closed a file or exited, or raise its open file limit");
+		check_add_refusal(
+			c, pid, -1, "",
+			"this process has reached its open file limit, and CRIU needs to open two more "
+			"files in it",
+			"try again after it has closed a file or exited, or raise its open file limit");
 	}
 }
 
@@ -62,10 +64,11 @@ static void check_address_space(struct check *c, pid_t pid)
 	needed_kib =
 		procfs_status(pid, "VmSize", 0, 0) + criu_parasite_kib(procfs_status(pid, "Threads", 0, 0));
 	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
-		check_refuse(c, pid, -1, "",
-			     "this process has reached its address space limit, and CRIU needs to map its "
-			     "code into it",
-			     "raise the limit with `prlimit --pid PID --as=BYTES`");
+		check_add_refusal(
+			c, pid, -1, "",
+			"this process has reached its address space limit, and CRIU needs to map its "
+			"code into it",
+			"raise the limit with `prlimit --pid PID --as=BYTES`");
 }
 
 /* CRIU reads the groups into one page, and their line of the status file into another. */
@@ -80,9 +83,9 @@ static void check_groups(struct check *c, pid_t pid)
 		for (const char *at = status.line; *at; at++)
 			groups += *at == ' ';
 		if (groups > CRIU_GROUPS || strlen(status.line) > CRIU_LINE_BYTES)
-			check_refuse(c, pid, -1, "",
-				     "this process has more supplementary groups than CRIU can save",
-				     "run the program as a user with at most 350 groups");
+			check_add_refusal(c, pid, -1, "",
+					  "this process has more supplementary groups than CRIU can save",
+					  "run the program as a user with at most 350 groups");
 		return;
 	}
 }
@@ -94,7 +97,7 @@ void check_limits(struct check *c, pid_t pid)
 	check_groups(c, pid);
 }
 
-void check_many_pipes(struct check *c)
+void check_pipe_count(struct check *c)
 {
 	size_t n[2] = {0};
 	char reason[96];
@@ -107,7 +110,7 @@ void check_many_pipes(struct check *c)
 		snprintf(reason, sizeof(reason),
 			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
-		check_refuse(c, *c->pids, -1, "", reason,
-			     "make the program use UNIX sockets, or wait until fewer pipes are open");
+		check_add_refusal(c, *c->pids, -1, "", reason,
+				  "make the program use UNIX sockets, or wait until fewer pipes are open");
 	}
 }

@@ -39,7 +39,7 @@ static void refuse(struct check *c, pid_t pid, const struct space *s)
 	char reason[96];
 
 	snprintf(reason, sizeof(reason), "this process has %s namespace of its own", s->words);
-	check_refuse(
+	check_add_refusal(
 		c, pid, -1, s->name, reason,
 		s == spaces
 			? "disable the program's sandboxing (PrivateTmp or similar)"
@@ -74,6 +74,6 @@ void check_namespace_fd(struct check *c, const struct ckpt_fd *f)
 	ino_t own = sscanf(f->link, "%15[a-z]:[", name) == 1 ? namespace_inode(f->pid, name) : 0;
 
 	if (own && own != f->st.st_ino)
-		check_refuse_fd(c, f, "a file descriptor for another namespace cannot be migrated",
-				"make the program close it");
+		check_add_fd_refusal(c, f, "a file descriptor for another namespace cannot be migrated",
+				     "make the program close it");
 }

@@ -68,7 +68,7 @@ static bool node_has_ipv4(const struct in6_addr *addr)
 
 static bool is_node_local(const struct peer *s)
 {
-	if (peers_loopback(&s->laddr) || peers_loopback(&s->raddr))
+	if (peers_is_loopback(&s->laddr) || peers_is_loopback(&s->raddr))
 		return true;
 	if (!IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr))
 		return false;
@@ -86,7 +86,7 @@ static bool is_closed(const struct peer *s)
 /* A connection that is waiting for accept() belongs to its listener. */
 static const struct peer *holder(const struct check *c, const struct peer *s)
 {
-	return s->inode ? s : peers_listener(&c->peers, s);
+	return s->inode ? s : peers_find_listener(&c->peers, s);
 }
 
 /* Returns the process outside the application that holds the socket, or 0. */
@@ -99,21 +99,23 @@ static pid_t holder_outside(struct check *c, ino_t inode)
 
 static void count_sent(void *arg, const struct ckpt_fd *f)
 {
-	int n = S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket) ? fds_info(f, "scm_fds: %u") : 0;
+	int n = S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket)
+			? fds_read_fdinfo(f, "scm_fds: %u")
+			: 0;
 
 	if (n > 0)
 		*(int *)arg += n;
 }
 
-bool check_in_flight(struct check *c, ino_t inode)
+bool check_fds_in_flight(struct check *c, ino_t inode)
 {
 	if (!c->sent_known)
-		fds_each(c->pids, count_sent, &c->sent);
+		fds_for_each(c->pids, count_sent, &c->sent);
 	c->sent_known = true;
 	return c->sent && !holder_outside(c, inode);
 }
 
-void check_name_process(pid_t pid, char *out, size_t size)
+void check_describe_process(pid_t pid, char *out, size_t size)
 {
 	char path[64], comm[32] = "";
 	FILE *f;
@@ -136,19 +138,19 @@ void check_name_process(pid_t pid, char *out, size_t size)
 static void refuse(struct check *c, const struct peer *own, ino_t inode, const char *reason,
 		   const char *remedy)
 {
-	bool called = peers_server(&c->peers, own->protocol, &own->laddr, own->lport);
+	bool called = peers_find_server(&c->peers, own->protocol, &own->laddr, own->lport);
 	const struct holder *at = holders_among(&c->own, c->pids, inode);
 	char where[64];
 
-	peers_name(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport, where,
-		   sizeof(where));
-	check_refuse(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
+	peers_describe_endpoint(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport, where,
+				sizeof(where));
+	check_add_refusal(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
 /* Packets can be relayed if both addresses are loopback addresses. */
 static bool can_relay(const struct peer *s)
 {
-	return peers_loopback(&s->laddr) && peers_loopback(&s->raddr);
+	return peers_is_loopback(&s->laddr) && peers_is_loopback(&s->raddr);
 }
 
 /* UDP sockets are skipped here; follow_datagrams() lists them all. */
@@ -159,8 +161,8 @@ static void follow(json_t *list, const struct peer *own)
 
 	if (own->protocol == IPPROTO_UDP)
 		return;
-	peers_name(&own->laddr, own->lport, here, sizeof(here));
-	peers_name(&own->raddr, own->rport, there, sizeof(there));
+	peers_describe_endpoint(&own->laddr, own->lport, here, sizeof(here));
+	peers_describe_endpoint(&own->raddr, own->rport, there, sizeof(there));
 	entry = json_pack("{ss ss}", "own", here, "other", there);
 	if (!own->inode)
 		json_object_update_new(entry, json_pack("{ss sI}", "pending",
@@ -180,7 +182,7 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 		return;
 	}
 	if (holder)
-		check_name_process(holder, who, sizeof(who));
+		check_describe_process(holder, who, sizeof(who));
 	snprintf(reason, sizeof(reason),
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
 	if (can_relay(own) && c->split_conns)
@@ -212,7 +214,7 @@ static void refuse_undelivered(struct check *c, const struct peer *own, ino_t in
 
 static void check_one(struct check *c, const struct peer *own, ino_t inode)
 {
-	const struct peer *other = peers_other(&c->peers, own), *has;
+	const struct peer *other = peers_find_other_end(&c->peers, own), *has;
 	pid_t pid;
 
 	/* ssi-streams completes an interrupted handshake, even if the application is its own client. */
@@ -241,7 +243,7 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 		return;
 	}
 	has = holder(c, other);
-	/* A UDP server has no connections, so the target's instance replaces it. See check_services(). */
+	/* A UDP server has no connections, so the target's instance replaces it. See check_loopback_services(). */
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
 	pid = holder_outside(c, has->inode);
@@ -249,7 +251,7 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 	 * Without a holder, the socket is in flight between two of the application's processes, or has just
 	 * been closed. In the second case, its last packets still have to be relayed.
 	 */
-	if (!pid && !(c->follow && can_relay(own) && !check_in_flight(c, has->inode)))
+	if (!pid && !(c->follow && can_relay(own) && !check_fds_in_flight(c, has->inode)))
 		return;
 	refuse_outside(c, own, inode, pid);
 }
@@ -257,7 +259,8 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 /* Handles another program's UDP socket that is connected to an unconnected socket of the application. */
 static void check_udp_client(struct check *c, const struct peer *s)
 {
-	const struct peer *other = s->protocol == IPPROTO_UDP && s->rport ? peers_other(&c->peers, s) : NULL;
+	const struct peer *other = s->protocol == IPPROTO_UDP && s->rport ? peers_find_other_end(&c->peers, s)
+									  : NULL;
 	struct peer own;
 	pid_t pid;
 
@@ -272,7 +275,7 @@ static void check_udp_client(struct check *c, const struct peer *s)
 	refuse_outside(c, &own, own.inode, pid);
 }
 
-void check_peers(struct check *c)
+void check_socket_peers(struct check *c)
 {
 	peers_sort(&c->peers);
 	if (c->n_unix)
@@ -306,13 +309,13 @@ static void follow_datagrams(const struct check *c)
 		bool any = IN6_IS_ADDR_UNSPECIFIED(&s->laddr);
 
 		if (s->protocol != IPPROTO_UDP || !is_own(c, s->inode) ||
-		    (!any && !peers_loopback(&s->laddr)))
+		    (!any && !peers_is_loopback(&s->laddr)))
 			continue;
-		peers_name(any ? &four : &s->laddr, s->lport, own, sizeof(own));
+		peers_describe_endpoint(any ? &four : &s->laddr, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
 		if (!any)
 			continue;
-		peers_name(&in6addr_loopback, s->lport, own, sizeof(own));
+		peers_describe_endpoint(&in6addr_loopback, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
 	}
 }
@@ -328,7 +331,7 @@ static void follow_listeners(const struct check *c)
 		const struct peer *s = &c->peers.sock[i];
 
 		if (s->state != TCP_LISTEN || s->lport == last || !is_own(c, s->inode) ||
-		    !(IN6_IS_ADDR_UNSPECIFIED(&s->laddr) || peers_loopback(&s->laddr)))
+		    !(IN6_IS_ADDR_UNSPECIFIED(&s->laddr) || peers_is_loopback(&s->laddr)))
 			continue;
 		last = s->lport;
 		json_array_append_new(c->follow, json_pack("{si}", "listener", ntohs(s->lport)));
@@ -375,13 +378,13 @@ void ckpt_peers_free(struct peers *node)
 	free(node);
 }
 
-json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow)
+json_t *ckpt_check_socket_peers(const pid_t *pids, struct peers *node, json_t *follow)
 {
 	struct check c = {.refusals = json_array(), .pids = pids, .follow = follow, .peers = *node};
 
 	free(node);
-	fds_each(pids, collect, &c);
-	check_peers(&c);
+	fds_for_each(pids, collect, &c);
+	check_socket_peers(&c);
 	if (follow) {
 		follow_datagrams(&c);
 		follow_listeners(&c);
@@ -396,13 +399,13 @@ json_t *ckpt_peers(const pid_t *pids, struct peers *node, json_t *follow)
  * Lists the loopback UDP services in use, such as DNS, syslog or StatsD. Each node runs its own, equivalent
  * instance.
  */
-void check_services(json_t *files, const pid_t *pids)
+void check_loopback_services(json_t *files, const pid_t *pids)
 {
 	struct check c = {.pids = pids};
 	char where[64], key[80], name[64];
 
 	check_sockets(&c, false);
-	fds_each(pids, collect, &c);
+	fds_for_each(pids, collect, &c);
 	peers_sort(&c.peers);
 	if (c.n_unix)
 		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), compare_inodes);
@@ -411,11 +414,11 @@ void check_services(json_t *files, const pid_t *pids)
 
 		if (s->protocol != IPPROTO_UDP || !s->rport || !is_own(&c, s->inode) || !is_node_local(s))
 			continue;
-		other = peers_other(&c.peers, s);
+		other = peers_find_other_end(&c.peers, s);
 		if (!other || other->rport || is_own(&c, other->inode))
 			continue;
-		peers_name(&s->raddr, s->rport, where, sizeof(where));
-		check_name_process(holder_outside(&c, other->inode), name, sizeof(name));
+		peers_describe_endpoint(&s->raddr, s->rport, where, sizeof(where));
+		check_describe_process(holder_outside(&c, other->inode), name, sizeof(name));
 		snprintf(key, sizeof(key), ":%s", where);
 		json_object_set_new(files, key, json_pack("{ss}", "taker", name));
 	}

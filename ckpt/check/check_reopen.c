@@ -39,13 +39,13 @@ static void check_deleted(struct check *c, const struct ckpt_file *f, const char
 {
 	if (!f->st.st_nlink && !S_ISDIR(f->st.st_mode) && !is_shared_memory(f->name) &&
 	    strlen(basename(name)) > NAME_MAX - strlen(CRIU_GHOST_SUFFIX))
-		check_refuse(c, f->pid, f->fd, f->name,
-			     "a deleted file whose name has more than 241 bytes cannot be migrated",
-			     "make the program close it");
+		check_add_refusal(c, f->pid, f->fd, f->name,
+				  "a deleted file whose name has more than 241 bytes cannot be migrated",
+				  "make the program close it");
 	if (!f->st.st_nlink && f->st.st_blocks > CRIU_GHOST_LIMIT / BLOCK_BYTES && !is_shared_memory(f->name))
-		check_refuse(c, f->pid, f->fd, f->name,
-			     "a deleted file of more than 1 GiB cannot be migrated",
-			     "make the program close it, or keep the file's name in a --data directory");
+		check_add_refusal(c, f->pid, f->fd, f->name,
+				  "a deleted file of more than 1 GiB cannot be migrated",
+				  "make the program close it, or keep the file's name in a --data directory");
 }
 
 static bool links_to(pid_t pid, const char *link, const char *name)
@@ -97,16 +97,18 @@ static void check_reachable(const struct reopening *r, const struct ckpt_file *f
 		is_file(&sx, &f->st);
 	mount = f->fd < 0 ? 0 : mount_of_fd(f);
 	if (!found && (f->fd < 0 || mount))
-		check_refuse(r->check, f->pid, f->fd, f->name,
-			     "this path no longer leads to the file that the program uses, because a file "
-			     "system was "
-			     "mounted over it or unmounted",
-			     "undo that change, or make the program close the file");
+		check_add_refusal(
+			r->check, f->pid, f->fd, f->name,
+			"this path no longer leads to the file that the program uses, because a file "
+			"system was "
+			"mounted over it or unmounted",
+			"undo that change, or make the program close the file");
 	else if (found && mount && mount != sx.stx_mnt_id && !has_mount(r->viewer, mount))
-		check_refuse(r->check, f->pid, f->fd, f->name,
-			     "this file was opened outside the application, or before its file system was "
-			     "mounted again",
-			     "make the program close it, or open it again by its path");
+		check_add_refusal(
+			r->check, f->pid, f->fd, f->name,
+			"this file was opened outside the application, or before its file system was "
+			"mounted again",
+			"make the program close it, or open it again by its path");
 }
 
 static void check_file(void *arg, const struct ckpt_file *f)
@@ -115,7 +117,7 @@ static void check_file(void *arg, const struct ckpt_file *f)
 	char name[PATH_MAX];
 
 	snprintf(name, sizeof(name), "%s", f->name);
-	if (check_cut_deleted(name))
+	if (check_strip_deleted_suffix(name))
 		check_deleted(r->check, f, name);
 	else if (r->viewer && f->st.st_nlink && !files_is_virtual(name))
 		check_reachable(r, f);
@@ -127,12 +129,13 @@ static void check_working_directory(struct check *c, pid_t pid)
 
 	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
 	if (readlink(link, path, sizeof(path)) < 0 && errno == ENAMETOOLONG)
-		check_refuse(c, pid, -1, "",
-			     "a working directory whose path is longer than 4,095 bytes cannot be migrated",
-			     "make the program leave it, or move the directory");
+		check_add_refusal(
+			c, pid, -1, "",
+			"a working directory whose path is longer than 4,095 bytes cannot be migrated",
+			"make the program leave it, or move the directory");
 }
 
-void check_reopening(struct check *c)
+void check_files_can_be_reopened(struct check *c)
 {
 	struct reopening r = {.check = c};
 
@@ -141,7 +144,7 @@ void check_reopening(struct check *c)
 			r.viewer = *p;
 	if (!r.viewer && c->pids && *c->pids) /* an image's program has no ssi-init, but its parent will do */
 		r.viewer = procfs_stat(*c->pids).parent;
-	files_each(c->pids, check_file, &r);
+	files_for_each(c->pids, check_file, &r);
 	for (const pid_t *p = c->pids; p && *p; p++)
 		check_working_directory(c, *p);
 }

@@ -60,7 +60,7 @@ static void refuse_shared(struct check *c, pid_t a, pid_t b, const char *name)
 
 	snprintf(reason, sizeof(reason),
 		 "processes %d and %d share their %s but are not threads of one process", a, b, name);
-	check_refuse(c, b, -1, "", reason, "make the program use threads or ordinary processes");
+	check_add_refusal(c, b, -1, "", reason, "make the program use threads or ordinary processes");
 }
 
 /* CRIU restores a shared fd table by inheritance, so only one of the processes that have it may begin with it. */
@@ -79,7 +79,7 @@ static void check_fd_tables(struct check *c, pid_t *pids, size_t n)
 	}
 }
 
-void check_shared(struct check *c)
+void check_shared_resources(struct check *c)
 {
 	static const struct {
 		int what;

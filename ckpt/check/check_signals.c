@@ -44,8 +44,8 @@ static void check_traps(struct check *c, pid_t pid, const struct signals *s)
 		return;
 	snprintf(reason, sizeof(reason), "a process with a blocked, pending SIG%s cannot be migrated",
 		 sigabbrev_np(ffsll((long long)traps)));
-	check_refuse(c, pid, -1, "", reason,
-		     "try again after the program has accepted or unblocked the signal");
+	check_add_refusal(c, pid, -1, "", reason,
+			  "try again after the program has accepted or unblocked the signal");
 }
 
 /* A negative clock ID holds the complement of a process or thread ID, and 0 stands for the caller. */
@@ -69,14 +69,15 @@ static bool check_timers(struct check *c, pid_t pid)
 	while (procfs_next_line(&timers)) {
 		any = true;
 		if (sscanf(timers.line, "notify: %*[a-z]/tid.%d", &id) == 1 && tgkill(pid, id, 0) < 0)
-			check_refuse(c, pid, -1, "",
-				     "a POSIX timer that signals an exited thread cannot be migrated",
-				     "make the program call timer_delete() before the thread exits");
+			check_add_refusal(c, pid, -1, "",
+					  "a POSIX timer that signals an exited thread cannot be migrated",
+					  "make the program call timer_delete() before the thread exits");
 		if (sscanf(timers.line, "ClockID: %d", &id) == 1 && clock_has_exited(c, id))
-			check_refuse(c, pid, -1, "",
-				     "a POSIX timer on the CPU clock of an exited process or thread cannot "
-				     "be migrated",
-				     "make the program call timer_delete()");
+			check_add_refusal(
+				c, pid, -1, "",
+				"a POSIX timer on the CPU clock of an exited process or thread cannot "
+				"be migrated",
+				"make the program call timer_delete()");
 	}
 	return any;
 }
@@ -93,8 +94,9 @@ void check_signals(struct check *c, pid_t pid)
 		counted |= (s.own | s.shared) >> STANDARD_SIGNALS != 0;
 	}
 	if (counted && s.queued > s.limit)
-		check_refuse(c, pid, -1, "",
-			     "this process has more pending signals than its limit allows, which also counts "
-			     "POSIX timers",
-			     "raise the limit with `prlimit --pid PID --sigpending=NUMBER`");
+		check_add_refusal(
+			c, pid, -1, "",
+			"this process has more pending signals than its limit allows, which also counts "
+			"POSIX timers",
+			"raise the limit with `prlimit --pid PID --sigpending=NUMBER`");
 }

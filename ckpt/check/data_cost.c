@@ -55,7 +55,7 @@ static void add_walk(struct data_cost *cost, struct check *c, const char *dir, c
 		 "%s, so the freeze examines %lld entries and compares %lld MB of recently changed files",
 		 cause, cost->entries, cost->recent_bytes >> 20);
 	if (cost->entries >= NOTED_ENTRIES || cost->recent_bytes >= NOTED_BYTES)
-		check_note(c, 0, -1, dir, reason, remedy);
+		check_add_note(c, 0, -1, dir, reason, remedy);
 }
 
 /* `sizes` has an entry for each file, however many processes have mapped it. */
@@ -95,7 +95,7 @@ static void add_mapped_files(struct data_cost *cost, struct check *c, const char
 		 "%lld MB of mapped files",
 		 bytes >> 20);
 	if (bytes >= NOTED_BYTES)
-		check_note(c, 0, -1, dir, reason, USE_DISK);
+		check_add_note(c, 0, -1, dir, reason, USE_DISK);
 }
 
 void data_cost_add_directory(struct data_cost *cost, struct check *c, const char *dir)
@@ -105,7 +105,7 @@ void data_cost_add_directory(struct data_cost *cost, struct check *c, const char
 	struct statfs fs = {0};
 
 	statfs(dir, &fs);
-	tracking = data_tracking_of(dir, fs.f_type);
+	tracking = data_tracking_method(dir, fs.f_type);
 	while (narrow && *narrow && !is_32_bit(*narrow))
 		narrow++;
 	if (image_is_layer(dir))

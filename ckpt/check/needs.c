@@ -51,7 +51,7 @@
 /* ---- the list --------------------------------------------------------------------------------- */
 
 struct files {
-	json_t *list; /* see ckpt_files() */
+	json_t *list; /* see ckpt_list_needed_files() */
 	char *const *data;
 	bool addresses; /* the list is for the check, and not only for its logs */
 	size_t bytes;	/* estimated size of the file and directory entries */
@@ -66,7 +66,7 @@ struct files {
 static void select_process(struct files *fs, pid_t pid)
 {
 	if (fs->pid != pid)
-		fs->user = fds_user(pid);
+		fs->user = fds_process_uid(pid);
 	fs->pid = pid;
 }
 
@@ -92,7 +92,7 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 {
 	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
 
-	if (!fs->addresses || image_root.file || runfiles_place(path) || files_is_log(path) ||
+	if (!fs->addresses || image_root.file || runfiles_relative_path(path) || files_is_log(path) ||
 	    files_is_virtual(path) || check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
 	for (size_t i = 0; i < PATH_MAX - 1 && path[i]; i++)
@@ -160,8 +160,8 @@ static bool is_gone(const struct files *fs, const char *path, const struct stat 
 {
 	struct stat there;
 
-	return runfiles_place(path) &&
-	       (check_stat_inside(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
+	return runfiles_relative_path(path) &&
+	       (check_stat_in_app_root(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
 }
 
 /* Marks the entry as "made" if it is a runtime file that will be copied. */
@@ -186,7 +186,7 @@ static void mark_runtime_file(struct files *fs, const char *key, const char *pat
 	}
 	json_object_set_new(file, "made",
 			    json_pack("{si sb}", "above", (int)in.st_uid, "numbered",
-				      runfiles_numbered(path, fs->pid)));
+				      runfiles_is_named_after_pid(path, fs->pid)));
 }
 
 /* Outside the temporary directories, a socket's parent directory must exist on the target, with any owner. */
@@ -199,7 +199,7 @@ static void need_dir(struct files *fs, const char *path)
 	if (path[0] != '/' || slash == path)
 		return;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(slash - path), path);
-	if (json_object_get(fs->list, dir) || check_stat_inside(fs->pid, dir, &st) < 0)
+	if (json_object_get(fs->list, dir) || check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
 	add_file(fs, dir, &st, false, NULL);
 	json_object_del(json_object_get(fs->list, dir), "owner");
@@ -208,7 +208,7 @@ static void need_dir(struct files *fs, const char *path)
 /* Adds the parent directories that `path` needs. */
 static void add_parent_dirs(void *fs, const char *path)
 {
-	runfiles_place(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
+	runfiles_relative_path(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
 }
 
 /* Adds a file whose content does not matter, unless it migrates with the application. */
@@ -218,8 +218,8 @@ static void need_name(struct files *fs, const char *path, const char *reason)
 	    check_in_data_dirs(fs->data, path) || json_object_get(fs->created.paths, path))
 		return;
 	fs->bytes += strlen(path) + 2 * FILE_BYTES;
-	needs_path(fs->list, path, reason,
-		   "copy it to the target node, or pass its directory to ssi-run --data");
+	target_require_path(fs->list, path, reason,
+			    "copy it to the target node, or pass its directory to ssi-run --data");
 }
 
 /* CRIU adds each watch again by its path. */
@@ -260,7 +260,7 @@ static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 		return *path == '/';
 	n = readlink(fd_path(file).text, path, PATH_MAX - 1);
 	path[n > 0 ? n : 0] = '\0';
-	check_cut_deleted(path);
+	check_strip_deleted_suffix(path);
 	return *path == '/';
 }
 
@@ -279,7 +279,7 @@ static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const st
 	if (!fs->addresses || (!moved && !unix_path(fd, un, key + 1)))
 		return;
 	if (fstat(file, &st) < 0)
-		check_stat_inside(f->pid, key + 1, &st);
+		check_stat_in_app_root(f->pid, key + 1, &st);
 	o = jsonline_string(key, sizeof(key));
 	if (strcmp(json_string_value(o), key) == 0)
 		json_object_set_new(fs->list, key, json_pack("{si}", "uid", (int)st.st_uid));
@@ -316,12 +316,12 @@ static void add_abstract(struct files *fs, int fd)
 
 static void add_socket(struct files *fs, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	struct sockaddr_un un = {0};
 	socklen_t len = sizeof(un) - 1;
 
 	if (fs->addresses && fd >= 0)
-		check_add_groups(fs->list, fd);
+		check_add_multicast_groups(fs->list, fd);
 	if (fd < 0 || getsockname(fd, (struct sockaddr *)&un, &len) < 0 || un.sun_family != AF_UNIX)
 		return;
 	if (*un.sun_path && !image_root.file &&
@@ -350,7 +350,7 @@ static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX]
 {
 	_close_ int fd = -1;
 
-	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) || !runfiles_place(f->link))
+	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) || !runfiles_relative_path(f->link))
 		return false;
 	fd = fds_reopen(f);
 	return fd >= 0 && pid_mark_read(fd, text) == 0;
@@ -391,11 +391,11 @@ static void need_link_dir(struct files *fs, const char *link, const char *name, 
 	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
 	if (image_root.file || files_is_virtual(name) || check_in_data_dirs(programs, name) ||
 	    check_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
-	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_inside(fs->pid, dir, &st) < 0)
+	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
 	if (st.st_dev != device) /* a kernel object, such as the ring "/[aio]", only appears to be there */
 		return;
-	need = needs_path(
+	need = target_require_path(
 		fs->list, dir,
 		"the application uses a file that was deleted from this directory but has other hard links, "
 		"and the directory is not on shared storage",
@@ -423,7 +423,7 @@ static bool is_still_open(const char *link, const struct ckpt_fd *f)
 
 static void add_open_file(struct files *fs, const struct ckpt_fd *f)
 {
-	int flags = fds_info(f, "flags: %o");
+	int flags = fds_read_fdinfo(f, "flags: %o");
 	char name[PATH_MAX], link[64];
 	json_t *log;
 
@@ -431,7 +431,7 @@ static void add_open_file(struct files *fs, const struct ckpt_fd *f)
 	snprintf(link, sizeof(link), "/proc/%d/fd/%d", f->pid, f->fd);
 	if (flags < 0 || !is_still_open(link, f) || add_own_dir(fs, name, &f->st))
 		return;
-	if (check_cut_deleted(name))
+	if (check_strip_deleted_suffix(name))
 		add_deleted(fs, link, name, &f->st);
 	if (!f->st.st_nlink || strcmp(name, f->link) != 0)
 		return;
@@ -465,7 +465,7 @@ static void add_fd(void *arg, const struct ckpt_fd *f)
 	if (S_ISFIFO(f->st.st_mode))
 		add_pipe(fs, f);
 	if (strcmp(f->link, "anon_inode:inotify") == 0 || strcmp(f->link, "anon_inode:[fanotify]") == 0)
-		check_watched(f, add_watched, fs);
+		check_for_each_watched_file(f, add_watched, fs);
 	if ((S_ISCHR(f->st.st_mode) || S_ISLNK(f->st.st_mode)) && f->st.st_nlink)
 		need_name(fs, f->link,
 			  "a device or symbolic link that the application has open is missing on the target "
@@ -481,10 +481,10 @@ static void add_mapped(struct files *fs, struct procfs_map *map)
 
 	snprintf(link, sizeof(link), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, fs->pid, map->start,
 		 map->end);
-	if (check_cut_deleted(map->path)) {
+	if (check_strip_deleted_suffix(map->path)) {
 		if (fs->addresses && stat(link, &st) == 0)
 			add_deleted(fs, link, map->path, &st);
-	} else if (check_stat_inside(fs->pid, map->path, &st) == 0) {
+	} else if (check_stat_in_app_root(fs->pid, map->path, &st) == 0) {
 		add_file(fs, map->path, &st, procfs_map_writes_file(map), NULL);
 		mark_runtime_file(fs, map->path, map->path, &st);
 	}
@@ -535,7 +535,7 @@ static void add_cwd(struct files *fs, pid_t pid)
 	cwd[n] = '\0';
 	if (fs->addresses && !data_dirs_shared(cwd))
 		json_object_set_new(fs->cwds, cwd, json_true());
-	if (check_cut_deleted(cwd)) /* CRIU briefly recreates it at its old path */
+	if (check_strip_deleted_suffix(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
 	else if (!add_own_dir(fs, cwd, &st))
 		add_file(fs, cwd, &st, false, NULL);
@@ -627,7 +627,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	struct files fs = {.list = json_object(),
 			   .data = data,
 			   .addresses = addresses,
-			   .created = created_read(pids),
+			   .created = created_files_read(pids),
 			   .databases = json_array(),
 			   .cwds = json_object()};
 	const char *path;
@@ -639,7 +639,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 		add_cwd(&fs, *p);
 		add_root(&fs, *p);
 	}
-	fds_each(pids, add_fd, &fs);
+	fds_for_each(pids, add_fd, &fs);
 	translate_image_paths(fs.list);
 	json_object_foreach(fs.list, path, file)
 	{
@@ -685,13 +685,13 @@ static void add_executable(json_t *files, pid_t pid)
 	snprintf(link, sizeof(link), "/proc/%d/exe", pid);
 	if (readlink(link, key + 1, PATH_MAX - 1) <= 0)
 		return;
-	check_cut_deleted(key + 1);
+	check_strip_deleted_suffix(key + 1);
 	json_object_set_new(files, key, json_object());
 }
 
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
 {
-	json_t *created = runfiles_survey(&(struct check){.pids = pids, .data = data}), *file;
+	json_t *created = runfiles_survey_before_freeze(&(struct check){.pids = pids, .data = data}), *file;
 	char key[PATH_MAX + 1];
 	const char *path;
 
@@ -777,19 +777,19 @@ static void trim_to_size(json_t *files)
 	}
 }
 
-json_t *ckpt_files(const pid_t *pids, char *const *data)
+json_t *ckpt_list_needed_files(const pid_t *pids, char *const *data)
 {
 	json_t *files;
 	uid_t last = 0;
 
-	groups_read();
+	multicast_groups_read();
 	files = list(pids, data, true);
-	runfiles_alone(files, pids);
+	runfiles_unmark_shared(files, pids);
 	add_closed_files(files, pids, data);
 	drop_watched_duplicates(files);
-	needs_kernel(files, pids);
-	needs_network(files, pids);
-	check_services(files, pids);
+	target_require_kernel_feature(files, pids);
+	target_require_network(files, pids);
+	check_loopback_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++)

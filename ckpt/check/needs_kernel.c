@@ -32,7 +32,7 @@ struct kernel_needs {
 	long mappings, fds, watches, epoll_entries, inotifies, fanotifies, ports, pid, huge_kib;
 };
 
-json_t *needs_path(json_t *list, const char *path, const char *reason, const char *remedy)
+json_t *target_require_path(json_t *list, const char *path, const char *reason, const char *remedy)
 {
 	char key[PATH_MAX + 1];
 
@@ -41,7 +41,7 @@ json_t *needs_path(json_t *list, const char *path, const char *reason, const cha
 	return json_object_get(list, key);
 }
 
-void needs_limit(json_t *list, const char *sysctl, long least, long granted)
+void target_require_limit(json_t *list, const char *sysctl, long least, long granted)
 {
 	char key[64];
 
@@ -71,18 +71,20 @@ static void add_virtual_file(json_t *list, const char *link)
 	const char *path = image_inner(link) ?: link;
 
 	if ((is_below(path, "/sys") && !is_below(path, "/sys/fs/cgroup")) || is_below(path, "/proc/sys"))
-		needs_path(list, path, "the target's kernel lacks this file, which the application has open",
-			   "make the program close it, or choose a node with the same devices and modules");
+		target_require_path(
+			list, path, "the target's kernel lacks this file, which the application has open",
+			"make the program close it, or choose a node with the same devices and modules");
 }
 
-void needs_interface(json_t *list, const char *name)
+void target_require_interface(json_t *list, const char *name)
 {
 	char path[64];
 
 	snprintf(path, sizeof(path), "/sys/class/net/%s", name);
-	needs_path(list, path,
-		   "a socket is bound to this interface (SO_BINDTODEVICE), which the target node lacks",
-		   "give the interface the same name on both nodes");
+	target_require_path(
+		list, path,
+		"a socket is bound to this interface (SO_BINDTODEVICE), which the target node lacks",
+		"give the interface the same name on both nodes");
 }
 
 static void add_interface(json_t *list, int fd)
@@ -91,7 +93,7 @@ static void add_interface(json_t *list, int fd)
 	socklen_t len = sizeof(name);
 
 	if (getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) == 0 && *name)
-		needs_interface(list, name);
+		target_require_interface(list, name);
 }
 
 /* Returns "tcp" or "udp" if the restore can find the socket's port taken, else NULL. Connections share any port. */
@@ -99,7 +101,7 @@ static const char *port_protocol(int fd)
 {
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL), type = sockopt_get(fd, SOL_SOCKET, SO_TYPE);
 
-	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !check_has_had_peer(fd))
+	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !check_socket_had_peer(fd))
 		return "tcp";
 	return protocol == IPPROTO_UDP && type == SOCK_DGRAM ? "udp" : NULL;
 }
@@ -144,7 +146,7 @@ static void add_port(struct kernel_needs *k, int fd)
 
 static void add_socket(struct kernel_needs *k, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 
 	add_interface(k->list, fd);
 	add_port(k, fd);
@@ -180,9 +182,9 @@ static void add_apparmor_profile(json_t *list, pid_t pid)
 	if (!apparmor_profile_of(pid, name, sizeof(name)))
 		return;
 	if (!need) {
-		need = needs_path(list, APPARMOR_PROFILES,
-				  "AppArmor confines the application, but is off on the target node",
-				  "enable AppArmor there, and load the application's profile");
+		need = target_require_path(list, APPARMOR_PROFILES,
+					   "AppArmor confines the application, but is off on the target node",
+					   "enable AppArmor there, and load the application's profile");
 		json_object_set_new(need, "profiles", json_object());
 	}
 	json_object_set_new(json_object_get(need, "profiles"), name, json_true());
@@ -193,12 +195,12 @@ static long huge_page_kib(void)
 	return value_read("Hugepagesize:", 2048, "/proc/meminfo");
 }
 
-void needs_kernel(json_t *list, const pid_t *pids)
+void target_require_kernel_feature(json_t *list, const pid_t *pids)
 {
 	struct kernel_needs k = {.list = list};
 
-	fds_each(pids, add_fd, &k);
-	needs_aio_rings(list, pids);
+	fds_for_each(pids, add_fd, &k);
+	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
 		long mappings = count_lines(*pids, "maps", ""), pid = fds_inner_pid(*pids);
 		long huge_kib =
@@ -209,12 +211,12 @@ void needs_kernel(json_t *list, const pid_t *pids)
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
 	}
-	needs_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
-	needs_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
-	needs_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
-	needs_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
-	needs_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
-	needs_limit(list, "fs.inotify.max_user_instances", k.inotifies, 0);
-	needs_limit(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
-	needs_limit(list, "fs.epoll.max_user_watches", k.epoll_entries, 0);
+	target_require_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
+	target_require_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
+	target_require_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
+	target_require_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
+	target_require_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
+	target_require_limit(list, "fs.inotify.max_user_instances", k.inotifies, 0);
+	target_require_limit(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
+	target_require_limit(list, "fs.epoll.max_user_watches", k.epoll_entries, 0);
 }

@@ -41,7 +41,7 @@ static const char *address_text(const struct in6_addr *address, char text[INET6_
 
 static int duplicate_socket(const struct network_needs *n, const struct open_socket *s)
 {
-	return fds_get(&(struct ckpt_fd){.pid = n->pid, .fd = s->fd});
+	return fds_duplicate(&(struct ckpt_fd){.pid = n->pid, .fd = s->fd});
 }
 
 /* The record does not distinguish a connection that has ended from a socket that is only bound. */
@@ -49,7 +49,7 @@ static bool has_ended(const struct network_needs *n, const struct open_socket *s
 {
 	_close_ int fd = is_tcp(s) && s->state == TCP_CLOSE ? duplicate_socket(n, s) : -1;
 
-	return fd >= 0 && check_has_had_peer(fd);
+	return fd >= 0 && check_socket_had_peer(fd);
 }
 
 /* CRIU can bind a listener to ::1 on a node that lacks this address, but not a connection. */
@@ -163,25 +163,26 @@ static int add_connection(const struct nlmsghdr *nlh, void *arg)
 	if (!m->id.idiag_if) {
 		add_route(n, m);
 	} else if (m->id.idiag_if != n->interface && if_indextoname(m->id.idiag_if, name)) {
-		needs_interface(n->list, name);
+		target_require_interface(n->list, name);
 		n->interface = m->id.idiag_if;
 	}
 	return MNL_CB_OK;
 }
 
-void needs_network(json_t *list, const pid_t *pids)
+void target_require_network(json_t *list, const pid_t *pids)
 {
 	struct network_needs n = {.list = list};
 
 	for (; pids && *pids; pids++)
 		open_sockets_each(n.pid = *pids, add_socket, &n);
 	/* A queue takes one entry more than its limit. */
-	needs_limit(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
-	needs_limit(list, "net.core.somaxconn", n.unaccepted - 1, 0);
+	target_require_limit(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
+	target_require_limit(list, "net.core.somaxconn", n.unaccepted - 1, 0);
 	if (n.n_connected) {
 		qsort(n.connected, n.n_connected, sizeof(ino_t), compare_inodes);
-		diag_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false, add_connection, &n);
-		diag_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_connection, &n);
+		sock_diag_for_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false,
+				   add_connection, &n);
+		sock_diag_for_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_connection, &n);
 	}
 	free(n.connected);
 }

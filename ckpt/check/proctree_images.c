@@ -42,7 +42,7 @@ static int each_message(struct reading *r, const char *image, uint32_t kind,
 		return err;
 	file = (struct rpc_reader){data, data + size};
 	err = criu_image_begin(&file, kind);
-	while (!err && (err = criu_image_next(&file, &message)) > 0) {
+	while (!err && (err = criu_image_next_entry(&file, &message)) > 0) {
 		fn(r, message);
 		err = 0;
 	}
@@ -56,7 +56,7 @@ static void take_process(struct reading *r, struct rpc_reader m)
 	struct proctree_process p = {0};
 	struct rpc_field f;
 
-	while (rpc_next(&m, &f) > 0)
+	while (rpc_next_field(&m, &f) > 0)
 		switch (f.number) {
 		case TREE_PID:
 			p.pid = (pid_t)f.value;
@@ -87,11 +87,11 @@ static bool has_peer(uint64_t state)
 
 static void take_inet(struct proctree_file *f, struct rpc_reader sock, bool connections)
 {
-	bool stream = criu_field(sock, INET_TYPE).value == SOCK_STREAM;
-	uint64_t state = criu_field(sock, INET_STATE).value;
+	bool stream = criu_read_field(sock, INET_TYPE).value == SOCK_STREAM;
+	uint64_t state = criu_read_field(sock, INET_STATE).value;
 
-	f->port = (uint16_t)criu_field(sock, INET_PORT).value;
-	f->peer = f->port ? (uint16_t)criu_field(sock, INET_PEER).value : 0;
+	f->port = (uint16_t)criu_read_field(sock, INET_PORT).value;
+	f->peer = f->port ? (uint16_t)criu_read_field(sock, INET_PEER).value : 0;
 	if (f->peer)
 		f->state = !stream || (connections && has_peer(state)) ? PROCTREE_CONNECTED : PROCTREE_OTHER;
 	else if (f->port && (!stream || state == TCP_LISTEN))
@@ -104,17 +104,18 @@ static void take_inet(struct proctree_file *f, struct rpc_reader sock, bool conn
  */
 static void add_file_entry(struct reading *r, struct rpc_reader entry)
 {
-	struct proctree_file f = {.fd = (int)criu_field(entry, ENTRY_ID).value};
-	struct rpc_reader inet = criu_field(entry, ENTRY_INET).bytes;
-	struct rpc_reader pipe = criu_field(entry, ENTRY_PIPE).bytes;
+	struct proctree_file f = {.fd = (int)criu_read_field(entry, ENTRY_ID).value};
+	struct rpc_reader inet = criu_read_field(entry, ENTRY_INET).bytes;
+	struct rpc_reader pipe = criu_read_field(entry, ENTRY_PIPE).bytes;
 
-	if (criu_field(entry, ENTRY_FIFO).number) {
+	if (criu_read_field(entry, ENTRY_FIFO).number) {
 		f.kind = PROCTREE_PIPE;
 	} else if (pipe.at) {
 		f.kind = PROCTREE_PIPE;
-		f.thing = 1ULL << 32 | criu_field(pipe, PIPE_THING).value;
-	} else if (inet.at || criu_field(entry, ENTRY_UNIX).number ||
-		   criu_field(entry, ENTRY_PACKET).number || criu_field(entry, ENTRY_NETLINK).number) {
+		f.thing = 1ULL << 32 | criu_read_field(pipe, PIPE_THING).value;
+	} else if (inet.at || criu_read_field(entry, ENTRY_UNIX).number ||
+		   criu_read_field(entry, ENTRY_PACKET).number ||
+		   criu_read_field(entry, ENTRY_NETLINK).number) {
 		f.kind = PROCTREE_SOCKET;
 		f.thing = (uint32_t)f.fd;
 	}
@@ -133,21 +134,21 @@ static int by_number(const void *a, const void *b)
 
 static void add_open_fd(struct reading *r, struct rpc_reader m)
 {
-	struct proctree_file key = {.fd = (int)criu_field(m, FD_ID).value}, f = {0};
+	struct proctree_file key = {.fd = (int)criu_read_field(m, FD_ID).value}, f = {0};
 	const struct proctree_file *known = r->n ? bsearch(&key, r->known, r->n, sizeof(key), by_number)
 						 : NULL;
 
 	if (known)
 		f = *known;
 	f.pid = r->pid;
-	f.fd = (int)criu_field(m, FD_NUMBER).value;
-	if (!fds_in(r->but, f.pid, f.fd))
+	f.fd = (int)criu_read_field(m, FD_NUMBER).value;
+	if (!fds_set_contains(r->but, f.pid, f.fd))
 		proctree_add_file(r->proctree, &f);
 }
 
 static void take_ids(struct reading *r, struct rpc_reader m)
 {
-	r->files = criu_field(m, IDS_FILES).value;
+	r->files = criu_read_field(m, IDS_FILES).value;
 }
 
 static int read_fds(struct reading *r, struct proctree_process *p)

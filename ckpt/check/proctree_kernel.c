@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Takes a process-tree snapshot from /proc. See proctree.h. Open files come from the list that
- * ckpt_open_read() builds anyway.
+ * ckpt_open_sockets_read() builds anyway.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -119,7 +119,7 @@ static __be16 port(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
 /* Queries the same data that bpf/migrate/open_sockets.bpf.c reports, using system calls. */
 static struct open_socket query_socket(const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	struct open_socket s = {0};
 
 	if (fd < 0)

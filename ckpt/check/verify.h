@@ -10,7 +10,7 @@
  * Compares the kernel's state with the images: processes with their parents, sessions, groups and threads,
  * open files, shared pipes and sockets, and listening and connected ports. After a dump (CKPT_AFTER_DUMP),
  * the images must contain everything that the kernel has. After a restore (CKPT_AFTER_RESTORE), the reverse
- * must hold. The processes must be stopped, and `all` comes from ckpt_open_read(). Returns 0, or -errno with
+ * must hold. The processes must be stopped, and `all` comes from ckpt_open_sockets_read(). Returns 0, or -errno with
  * the first difference in `error`.
  */
 enum ckpt_side { CKPT_AFTER_DUMP, CKPT_AFTER_RESTORE };

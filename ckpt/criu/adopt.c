@@ -24,8 +24,8 @@ int adopt_mark(const char *images, pid_t root)
 
 	snprintf(image, sizeof(image), "core-%d.img", root);
 	snprintf(pid, sizeof(pid), "%d", root);
-	err = dir < 0 ? -errno : criu_image_only(dir, image, CRIU_IMAGE_CORE, &data, &core);
-	if (err || !criu_field(criu_field(core, CORE_TASK).bytes, TASK_ADOPTS).value)
+	err = dir < 0 ? -errno : criu_image_load_single_entry(dir, image, CRIU_IMAGE_CORE, &data, &core);
+	if (err || !criu_read_field(criu_read_field(core, CORE_TASK).bytes, TASK_ADOPTS).value)
 		return err;
 	return symlinkat(pid, dir, ADOPT_LINK) < 0 ? -errno : 0;
 }

@@ -127,7 +127,7 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 	if (c->type == CRIU_SINGLE_PRE_DUMP || (!restore && j->parent))
 		rpc_put_int(m, CRIU_OPTS_TRACK_MEM, 1);
 	rpc_put_int(m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED, 1);
-	rpc_put_int(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_queues_save() */
+	rpc_put_int(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
 	rpc_put_int(m, CRIU_OPTS_EXT_UNIX_SK, 1);
 	rpc_put_int(m, CRIU_OPTS_FILE_LOCKS, 1);
 	rpc_put_int(m, CRIU_OPTS_LINK_REMAP, 1);
@@ -276,7 +276,7 @@ static pid_t fork_at(pid_t pid, uint64_t flags)
 	return r < 0 ? -errno : (pid_t)r;
 }
 
-pid_t ckpt_fork_at(pid_t pid)
+pid_t ckpt_fork_with_pid(pid_t pid)
 {
 	return fork_at(pid, 0);
 }
@@ -371,7 +371,7 @@ static int give_first_image(struct criu *c)
 
 /*
  * For a restore, clones the mount of the image directory so that CRIU can follow symlinks there despite
- * ckpt_nofollow().
+ * ckpt_set_nofollow().
  */
 static int open_images(const char *dir, bool restore)
 {
@@ -442,7 +442,7 @@ static int check_plugin(const struct criu *c)
 }
 
 /* If `point` is NULL, runs CRIU to completion. */
-int criu_until(struct criu *c, const char *point)
+int criu_run_until_event(struct criu *c, const char *point)
 {
 	struct criu_response r = {0};
 	int err = 0;
@@ -514,7 +514,7 @@ static void explain_exit(const struct criu *c, int status)
 	error_from_log(c->job, c->type == CRIU_RESTORE ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP, what);
 }
 
-int criu_end(struct criu *c, int err)
+int criu_finish_process(struct criu *c, int err)
 {
 	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
 	int status;
@@ -522,9 +522,9 @@ int criu_end(struct criu *c, int err)
 	if (c->pid > 0 && refused && !c->touched)
 		kill(c->pid, SIGKILL);
 	else if (refused && reply_to_notify(c, false) == 0)
-		criu_until(c, NULL);
+		criu_run_until_event(c, NULL);
 	else if (!err)
-		err = criu_until(c, NULL);
+		err = criu_run_until_event(c, NULL);
 	close_fd(&c->first_image);
 	close_fd(&c->sock);
 	close_fd(&c->dir);

@@ -4,11 +4,11 @@
  * does its own work.
  *
  *   criu_start()  starts CRIU; a restore proceeds as far as it can without images
- *   criu_until()  lets CRIU continue to the given point
- *   criu_end()    lets CRIU finish, or makes it roll back
+ *   criu_run_until_event()  lets CRIU continue to the given point
+ *   criu_finish_process()    lets CRIU finish, or makes it roll back
  *
  * Errors are negative errnos. When a step of CRIU or of the caller fails, skip the remaining points and
- * pass the error to criu_end().
+ * pass the error to criu_finish_process().
  */
 #ifndef SSI_CKPT_CRIU_H
 #define SSI_CKPT_CRIU_H
@@ -33,7 +33,7 @@
 
 /*
  * A symlink in the image directory. It holds the plugin's message if the plugin has killed the restored
- * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_end() then return -ENOTRECOVERABLE.
+ * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_finish_process() then return -ENOTRECOVERABLE.
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 
@@ -60,7 +60,7 @@ struct criu {
 };
 
 int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type);
-int criu_until(struct criu *c, const char *point);
+int criu_run_until_event(struct criu *c, const char *point);
 /*
  * Completes a restore in place of a killed worker that had reached CRIU_COULD_RUN. `sock` is a duplicate of
  * its socket. Returns 0 once the processes run.
@@ -73,7 +73,7 @@ void criu_raise_priority(const struct criu *c);
  * resume. Returns 0 or -errno. If the caller's own step failed, the result is -ECANCELED and job->error is
  * left as it is. Otherwise job->error receives the errors from CRIU's log.
  */
-int criu_end(struct criu *c, int err);
+int criu_finish_process(struct criu *c, int err);
 
 /* During a dump, CRIU maps its code and a stack for each thread into a process. */
 static inline int64_t criu_parasite_kib(int64_t threads)

@@ -31,8 +31,8 @@ int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
 	struct rpc_reader tree, process;
 	int err = open_image(dir, "pstree.img", CRIU_IMAGE_TREE, &data, &tree);
 
-	while (!err && (err = criu_image_next(&tree, &process)) > 0)
-		err = fn(arg, (pid_t)criu_field(process, TREE_PID).value);
+	while (!err && (err = criu_image_next_entry(&tree, &process)) > 0)
+		err = fn(arg, (pid_t)criu_read_field(process, TREE_PID).value);
 	return err;
 }
 
@@ -58,15 +58,15 @@ static int by_id(const void *a, const void *b)
 static int visit_descriptor(struct search *s, pid_t pid, struct rpc_reader descriptor)
 {
 	const struct ckpt_fd f = {.pid = nested_pid_outer(pid),
-				  .fd = (int)criu_field(descriptor, FD_NUMBER).value};
-	const struct wanted key = {.id = criu_field(descriptor, FD_ID).value};
+				  .fd = (int)criu_read_field(descriptor, FD_NUMBER).value};
+	const struct wanted key = {.id = criu_read_field(descriptor, FD_ID).value};
 	struct wanted *w = bsearch(&key, s->list, s->n, sizeof(key), by_id);
 	_close_ int fd = -1;
 
 	if (!w || w->found)
 		return 0;
 	w->found = true;
-	fd = fds_get(&f);
+	fd = fds_duplicate(&f);
 	return fd < 0 ? fd : s->fn(s->arg, w->entry, &f, fd);
 }
 
@@ -79,15 +79,15 @@ static int visit_process(void *arg, pid_t pid)
 	int err;
 
 	snprintf(name, sizeof(name), "ids-%d.img", pid);
-	err = criu_image_only(s->dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
+	err = criu_image_load_single_entry(s->dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
 	if (!err) {
 		snprintf(name, sizeof(name), "fdinfo-%llu.img",
-			 (unsigned long long)criu_field(ids, IDS_FILES).value);
+			 (unsigned long long)criu_read_field(ids, IDS_FILES).value);
 		err = open_image(s->dir, name, CRIU_IMAGE_FDINFO, &data, &all);
 	}
 	if (err == -ENOENT) /* a zombie, or a process without open files */
 		return 0;
-	while (!err && (err = criu_image_next(&all, &descriptor)) > 0)
+	while (!err && (err = criu_image_next_entry(&all, &descriptor)) > 0)
 		err = visit_descriptor(s, pid, descriptor);
 	return err;
 }
@@ -100,12 +100,12 @@ int criu_fds_each(int dir, bool (*wanted)(void *arg, struct rpc_reader entry),
 	struct rpc_reader files, entry;
 	int err = open_image(dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES, &data, &files);
 
-	while (!err && (err = criu_image_next(&files, &entry)) > 0) {
+	while (!err && (err = criu_image_next_entry(&files, &entry)) > 0) {
 		err = 0;
 		if (!wanted(arg, entry))
 			continue;
 		s.list = grow(s.list, &s.size, s.n * sizeof(*s.list), sizeof(*s.list));
-		s.list[s.n++] = (struct wanted){.id = criu_field(entry, ENTRY_ID).value, .entry = entry};
+		s.list[s.n++] = (struct wanted){.id = criu_read_field(entry, ENTRY_ID).value, .entry = entry};
 	}
 	if (!err && s.n) {
 		qsort(s.list, s.n, sizeof(*s.list), by_id);

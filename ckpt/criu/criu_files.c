@@ -19,10 +19,10 @@
 
 char *criu_file_name(struct rpc_reader entry)
 {
-	struct rpc_field file = criu_field(entry, ENTRY_FILE), sock = criu_field(entry, ENTRY_UNIX);
-	struct rpc_reader r = file.number ? criu_field(file.bytes, FILE_NAME).bytes
-					  : criu_field(sock.bytes, UNIX_NAME).bytes;
-	struct rpc_reader dir = criu_field(sock.bytes, UNIX_DIR).bytes;
+	struct rpc_field file = criu_read_field(entry, ENTRY_FILE), sock = criu_read_field(entry, ENTRY_UNIX);
+	struct rpc_reader r = file.number ? criu_read_field(file.bytes, FILE_NAME).bytes
+					  : criu_read_field(sock.bytes, UNIX_NAME).bytes;
+	struct rpc_reader dir = criu_read_field(sock.bytes, UNIX_DIR).bytes;
 	size_t len = strnlen((const char *)r.at ?: "", (size_t)(r.end - r.at));
 	char *name = NULL;
 
@@ -51,7 +51,7 @@ char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *v
 	FILE *f = open_memstream(&out, size);
 	struct rpc_field field;
 
-	for (; f && rpc_next(&m, &field) > 0; at = m.at) {
+	for (; f && rpc_next_field(&m, &field) > 0; at = m.at) {
 		if (field.number != number) {
 			fwrite(at, 1, (size_t)(m.at - at), f);
 			continue;
@@ -99,15 +99,15 @@ static char *changed_file(struct rpc_reader file, const struct criu_file_change 
 
 static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_change *c)
 {
-	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes;
-	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
+	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes;
+	struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
 	size_t len = 0, size = 0;
 	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
 	_free_ char *whole =
 		inner ? criu_replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size)
 		      : NULL;
 
-	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
+	return whole ? criu_image_put_entry(f, whole, size) : -ENOMEM;
 }
 
 struct changes {
@@ -122,11 +122,11 @@ static int put_all(FILE *f, const void *arg)
 	struct rpc_reader all = c->entries, entry;
 	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
 
-	while (!err && (err = criu_image_next(&all, &entry)) > 0) {
-		const struct criu_file_change to = c->to(c->arg, criu_field(entry, ENTRY_ID).value);
+	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0) {
+		const struct criu_file_change to = c->to(c->arg, criu_read_field(entry, ENTRY_ID).value);
 
 		err = to.name ? put_changed(f, entry, &to)
-			      : criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
+			      : criu_image_put_entry(f, entry.at, (size_t)(entry.end - entry.at));
 	}
 	return err;
 }
@@ -155,7 +155,7 @@ struct additions {
 /* Returns false if the entry needs no change. */
 static bool get_extra_fields(const struct additions *a, struct rpc_reader entry, struct criu_rpc *out)
 {
-	struct rpc_reader file = criu_field(entry, a->more->of).bytes;
+	struct rpc_reader file = criu_read_field(entry, a->more->of).bytes;
 
 	out->len = 0;
 	out->failed = false;
@@ -166,7 +166,7 @@ static bool get_extra_fields(const struct additions *a, struct rpc_reader entry,
 
 static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const struct criu_rpc *more)
 {
-	struct rpc_reader file = criu_field(entry, of).bytes;
+	struct rpc_reader file = criu_read_field(entry, of).bytes;
 	size_t had = (size_t)(file.end - file.at), size = 0;
 	_free_ char *inner = more->failed ? NULL : malloc(had + more->len), *whole = NULL;
 
@@ -175,7 +175,7 @@ static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const str
 	memcpy(inner, file.at, had);
 	memcpy(inner + had, more->data, more->len);
 	whole = criu_replace_field(entry, of, inner, had + more->len, &size);
-	return whole ? criu_image_put(f, whole, size) : -ENOMEM;
+	return whole ? criu_image_put_entry(f, whole, size) : -ENOMEM;
 }
 
 static int put_additions(FILE *f, const void *arg)
@@ -185,10 +185,10 @@ static int put_additions(FILE *f, const void *arg)
 	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
 	struct criu_rpc more;
 
-	while (!err && (err = criu_image_next(&all, &entry)) > 0)
+	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0)
 		err = get_extra_fields(a, entry, &more)
 			      ? put_more(f, entry, a->more->of, &more)
-			      : criu_image_put(f, entry.at, (size_t)(entry.end - entry.at));
+			      : criu_image_put_entry(f, entry.at, (size_t)(entry.end - entry.at));
 	return err;
 }
 
@@ -206,7 +206,7 @@ int criu_files_add(const char *images, const struct criu_extra_fields *more)
 	a.entries = (struct rpc_reader){data, data + size};
 	err = err ?: criu_image_begin(&a.entries, CRIU_IMAGE_FILES);
 	rest = a.entries;
-	while (!err && !any && criu_image_next(&rest, &entry) > 0)
+	while (!err && !any && criu_image_next_entry(&rest, &entry) > 0)
 		any = get_extra_fields(&a, entry, &first);
 	return any ? criu_image_replace(dir, CRIU_FILES_NAME, put_additions, &a) : err;
 }
@@ -244,14 +244,14 @@ static int put_rewritten(FILE *f, const void *arg)
 	struct rpc_reader entry;
 	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
 
-	while (!err && (err = criu_image_next(&r->entries, &entry)) > 0) {
+	while (!err && (err = criu_image_next_entry(&r->entries, &entry)) > 0) {
 		enum entry_field type = rewrite_entry(r, entry);
 		size_t size = (size_t)(entry.end - entry.at);
 		_free_ char *whole = type ? criu_replace_field(entry, type, r->text, r->len, &size) : NULL;
 
 		if (ferror(r->scratch) || (type && !whole))
 			return -ENOMEM;
-		err = criu_image_put(f, type ? (const void *)whole : entry.at, size);
+		err = criu_image_put_entry(f, type ? (const void *)whole : entry.at, size);
 	}
 	return err;
 }
@@ -270,7 +270,7 @@ int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_re
 	err = err ?: criu_image_begin(&r.entries, CRIU_IMAGE_FILES);
 	if (err || !(r.scratch = open_memstream(&r.text, &r.len)))
 		return err ?: -ENOMEM;
-	for (rest = r.entries; !any && criu_image_next(&rest, &entry) > 0;)
+	for (rest = r.entries; !any && criu_image_next_entry(&rest, &entry) > 0;)
 		any = rewrite_entry(&r, entry) != ENTRY_NONE;
 	err = any ? criu_image_replace(dir, CRIU_FILES_NAME, put_rewritten, &r) : 0;
 	fclose(r.scratch);

@@ -43,7 +43,7 @@ int criu_image_begin(struct rpc_reader *file, uint32_t kind)
 	return 0;
 }
 
-int criu_image_next(struct rpc_reader *file, struct rpc_reader *out)
+int criu_image_next_entry(struct rpc_reader *file, struct rpc_reader *out)
 {
 	uint32_t len;
 
@@ -60,8 +60,8 @@ int criu_image_next(struct rpc_reader *file, struct rpc_reader *out)
 	return 1;
 }
 
-int criu_image_only(int dir, const char *name, uint32_t kind, unsigned char **data,
-		    struct rpc_reader *message)
+int criu_image_load_single_entry(int dir, const char *name, uint32_t kind, unsigned char **data,
+				 struct rpc_reader *message)
 {
 	struct rpc_reader file;
 	size_t size;
@@ -70,7 +70,7 @@ int criu_image_only(int dir, const char *name, uint32_t kind, unsigned char **da
 	if (err)
 		return err;
 	file = (struct rpc_reader){*data, *data + size};
-	return criu_image_begin(&file, kind) < 0 || criu_image_next(&file, message) <= 0 ? -EPROTO : 0;
+	return criu_image_begin(&file, kind) < 0 || criu_image_next_entry(&file, message) <= 0 ? -EPROTO : 0;
 }
 
 int criu_image_put_head(FILE *f, uint32_t kind)
@@ -80,7 +80,7 @@ int criu_image_put_head(FILE *f, uint32_t kind)
 	return fwrite(magic, sizeof(magic), 1, f) == 1 ? 0 : -EIO;
 }
 
-int criu_image_put(FILE *f, const void *message, size_t len)
+int criu_image_put_entry(FILE *f, const void *message, size_t len)
 {
 	uint32_t n = (uint32_t)len;
 
@@ -118,10 +118,10 @@ static int put_only(FILE *f, const void *arg)
 {
 	const struct only *o = arg;
 
-	return criu_image_put_head(f, o->kind) ?: criu_image_put(f, o->message, o->len);
+	return criu_image_put_head(f, o->kind) ?: criu_image_put_entry(f, o->message, o->len);
 }
 
-int criu_image_replace_only(int dir, const char *name, uint32_t kind, const void *message, size_t len)
+int criu_image_replace_single_entry(int dir, const char *name, uint32_t kind, const void *message, size_t len)
 {
 	return criu_image_replace(dir, name, put_only, &(struct only){kind, message, len});
 }

@@ -72,7 +72,7 @@ static int get_bytes(struct rpc_reader *r, uint64_t len, struct rpc_reader *out)
 	return 0;
 }
 
-int rpc_next(struct rpc_reader *r, struct rpc_field *f)
+int rpc_next_field(struct rpc_reader *r, struct rpc_field *f)
 {
 	uint64_t tag, len;
 
@@ -101,7 +101,7 @@ static int parse_notify(struct rpc_reader r, struct criu_response *out)
 	struct rpc_field f;
 	int err;
 
-	while ((err = rpc_next(&r, &f)) > 0) {
+	while ((err = rpc_next_field(&r, &f)) > 0) {
 		size_t len = (size_t)(f.bytes.end - f.bytes.at);
 
 		if (f.number == 2)
@@ -123,7 +123,7 @@ int rpc_parse(const char *data, size_t len, struct criu_response *out)
 	int err;
 
 	*out = (struct criu_response){0};
-	while ((err = rpc_next(&r, &f)) > 0) {
+	while ((err = rpc_next_field(&r, &f)) > 0) {
 		if (f.number == 1)
 			out->type = f.value;
 		else if (f.number == 2)
@@ -134,11 +134,11 @@ int rpc_parse(const char *data, size_t len, struct criu_response *out)
 	return err;
 }
 
-struct rpc_field criu_field(struct rpc_reader message, unsigned int number)
+struct rpc_field criu_read_field(struct rpc_reader message, unsigned int number)
 {
 	struct rpc_field f, found = {0};
 
-	while (rpc_next(&message, &f) > 0)
+	while (rpc_next_field(&message, &f) > 0)
 		if (f.number == number)
 			found = f;
 	return found;

@@ -58,9 +58,9 @@ struct rpc_field {
 };
 
 /* Decodes the next field. Returns 1, 0 at the end, or -EPROTO. */
-int rpc_next(struct rpc_reader *r, struct rpc_field *f);
+int rpc_next_field(struct rpc_reader *r, struct rpc_field *f);
 /* Returns a non-repeated field of a message, or all zeros if it is absent. */
-struct rpc_field criu_field(struct rpc_reader message, unsigned int number);
+struct rpc_field criu_read_field(struct rpc_reader message, unsigned int number);
 
 struct criu_response {
 	uint64_t type;

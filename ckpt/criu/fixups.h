@@ -11,10 +11,10 @@
  * CKPT_POLLS_FILE.
  */
 #define CKPT_POLLS_FILE "polls"
-void ckpt_polls_patch(const char *images);
+void ckpt_patch_poll_timeouts(const char *images);
 /* Sets MAP_NORESERVE on large mappings that only reserve address space. */
-int ckpt_reserved_mark(const char *images);
+int ckpt_mark_reserved_mappings(const char *images);
 /* Makes the page maps of CRIU 4.2 readable for CRIU 4.1, including those of the pre-copy iterations. */
-int ckpt_page_counts_patch(const char *images);
+int ckpt_patch_page_counts(const char *images);
 
 #endif

@@ -19,7 +19,7 @@ static uint32_t missing_count(struct rpc_reader entry)
 	uint64_t value[PAGES_NEW + 1] = {0};
 	struct rpc_field f;
 
-	while (rpc_next(&entry, &f) > 0)
+	while (rpc_next_field(&entry, &f) > 0)
 		if (f.number <= PAGES_NEW)
 			value[f.number] = f.value;
 	return value[PAGES_OLD] || value[PAGES_NEW] > UINT32_MAX ? 0 : (uint32_t)value[PAGES_NEW];
@@ -32,7 +32,7 @@ static int put_entries(FILE *to, const void *arg)
 	struct criu_rpc patched = {0};
 	int err = criu_image_put_head(to, CRIU_IMAGE_PAGEMAP);
 
-	while (!err && (err = criu_image_next(&file, &entry)) > 0) {
+	while (!err && (err = criu_image_next_entry(&file, &entry)) > 0) {
 		const uint32_t count = missing_count(entry);
 
 		patched.len = (size_t)(entry.end - entry.at);
@@ -41,7 +41,7 @@ static int put_entries(FILE *to, const void *arg)
 		memcpy(patched.data, entry.at, patched.len);
 		if (count)
 			rpc_put_int(&patched, PAGES_OLD, count);
-		err = patched.failed ? -EPROTO : criu_image_put(to, patched.data, patched.len);
+		err = patched.failed ? -EPROTO : criu_image_put_entry(to, patched.data, patched.len);
 	}
 	return err;
 }
@@ -61,7 +61,7 @@ static int patch_pagemap(int dir, const char *name)
 		return -EPROTO;
 	rest = file;
 	for (int i = 0; i < 2; i++)
-		if ((err = criu_image_next(&rest, &entry)) <= 0)
+		if ((err = criu_image_next_entry(&rest, &entry)) <= 0)
 			return err;
 	return missing_count(entry) ? criu_image_replace(dir, name, put_entries, &file) : 0;
 }
@@ -78,7 +78,7 @@ static int patch_round(int dir)
 	return err || parent < 0 ? err : patch_round(parent);
 }
 
-int ckpt_page_counts_patch(const char *images)
+int ckpt_patch_page_counts(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 

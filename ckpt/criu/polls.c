@@ -48,7 +48,7 @@ static struct rpc_reader nested_message(struct rpc_reader r, unsigned int field)
 {
 	struct rpc_field f;
 
-	while (rpc_next(&r, &f) > 0)
+	while (rpc_next_field(&r, &f) > 0)
 		if (f.number == field && f.bytes.at)
 			return f.bytes;
 	return (struct rpc_reader){0};
@@ -65,7 +65,7 @@ static bool rewind_poll(struct rpc_reader r, json_t *waits, const char *tid)
 	unsigned char *at = (unsigned char *)r.at;
 	json_t *sp = json_object_get(waits, tid);
 
-	while (rpc_next(&r, &f) > 0) {
+	while (rpc_next_field(&r, &f) > 0) {
 		/* The tag takes one byte for field numbers below 16, and two bytes below 2048. */
 		if (f.number <= REGS_SP)
 			reg[f.number] = (struct reg){f.value, at + (f.number < 16 ? 1 : 2), r.at};
@@ -85,14 +85,15 @@ static void patch_core_image(int dir, const char *name, const char *tid, json_t 
 	_free_ unsigned char *data = NULL;
 	struct rpc_reader core, regs;
 
-	if (criu_image_only(dir, name, CRIU_IMAGE_CORE, &data, &core) < 0)
+	if (criu_image_load_single_entry(dir, name, CRIU_IMAGE_CORE, &data, &core) < 0)
 		return;
 	regs = nested_message(nested_message(core, CORE_X86), X86_REGS);
 	if (regs.at && rewind_poll(regs, waits, tid))
-		criu_image_replace_only(dir, name, CRIU_IMAGE_CORE, core.at, (size_t)(core.end - core.at));
+		criu_image_replace_single_entry(dir, name, CRIU_IMAGE_CORE, core.at,
+						(size_t)(core.end - core.at));
 }
 
-void ckpt_polls_patch(const char *images)
+void ckpt_patch_poll_timeouts(const char *images)
 {
 	int tid, end;
 	char path[PATH_MAX], number[16];
@@ -111,7 +112,7 @@ void ckpt_polls_patch(const char *images)
 
 #else /* on other architectures, poll() returns EINTR */
 
-void ckpt_polls_patch(const char *images)
+void ckpt_patch_poll_timeouts(const char *images)
 {
 }
 

@@ -30,9 +30,9 @@ static pid_t session_of(struct rpc_reader infos, uint64_t id)
 {
 	struct rpc_reader m;
 
-	while (id & IS_MASTER && criu_image_next(&infos, &m) > 0)
-		if (criu_field(m, INFO_ID).value == id && criu_field(m, INFO_PTY).number)
-			return (pid_t)criu_field(m, INFO_SESSION).value;
+	while (id & IS_MASTER && criu_image_next_entry(&infos, &m) > 0)
+		if (criu_read_field(m, INFO_ID).value == id && criu_read_field(m, INFO_PTY).number)
+			return (pid_t)criu_read_field(m, INFO_SESSION).value;
 	return -1;
 }
 
@@ -48,10 +48,10 @@ static int load(struct terminals *all, struct rpc_reader infos, struct rpc_reade
 	struct rpc_reader entry;
 	int err;
 
-	while ((err = criu_image_next(&files, &entry)) > 0) {
-		struct rpc_reader tty = criu_field(entry, ENTRY_TERMINAL).bytes;
-		uint64_t id = criu_field(tty, TTY_INFO).value;
-		struct terminal t = {.file = criu_field(tty, TTY_FILE).value,
+	while ((err = criu_image_next_entry(&files, &entry)) > 0) {
+		struct rpc_reader tty = criu_read_field(entry, ENTRY_TERMINAL).bytes;
+		uint64_t id = criu_read_field(tty, TTY_INFO).value;
+		struct terminal t = {.file = criu_read_field(tty, TTY_FILE).value,
 				     .number = (unsigned int)(id / 2),
 				     .session = tty.at ? session_of(infos, id) : -1};
 

@@ -31,7 +31,7 @@
 #define SHM_ARCHIVE "shm.tar"
 #define SHM_SPACE   "shm.space"
 
-void data_archive(char *out, size_t size, const char *images, int i)
+void data_archive_path(char *out, size_t size, const char *images, int i)
 {
 	snprintf(out, size, "%s/data-%d.tar", images, i);
 }
@@ -54,7 +54,7 @@ static int pack(const char *archive, const char *dir, int omitted, const char *i
 static int pack_space(const char *images, int i, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	int err = fd < 0 ? fd : data_space_put_all(images, i, fd);
+	int err = fd < 0 ? fd : data_reservation_put_all(images, i, fd);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the files in %s: %s", dir, strerror(-err));
@@ -67,7 +67,7 @@ int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_
 	int err = 0;
 
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
-		data_archive(archive, sizeof(archive), images, i);
+		data_archive_path(archive, sizeof(archive), images, i);
 		err = pack(archive, dirs[i], -1, images, error) ?: pack_space(images, i, dirs[i], error);
 	}
 	return err;
@@ -87,7 +87,7 @@ static int unpack(const char *archive, int into, const char *dir, char error[CKP
 
 static int unpack_space(const char *images, int i, int into, const char *dir, char error[CKPT_ERROR_MAX])
 {
-	int err = data_space_apply(images, i, into);
+	int err = data_reservation_apply(images, i, into);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -103,7 +103,7 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
 		_close_ int copy = data_copy_make(dirs[i]);
 
-		data_archive(archive, sizeof(archive), images, i);
+		data_archive_path(archive, sizeof(archive), images, i);
 		err = unpack(archive, copy, dirs[i], error) ?: unpack_space(images, i, copy, dirs[i], error);
 	}
 	return err;
@@ -130,14 +130,14 @@ bool ckpt_data_is_streamed(const char *images)
 
 /* ---- resolved paths ---- */
 
-char *data_real(const char *dir)
+char *data_resolve_path(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
 
 	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: strdup(dir);
 }
 
-char *const *ckpt_data_real(char *const *dirs)
+char *const *ckpt_data_resolve_path(char *const *dirs)
 {
 	static char **real;
 	size_t n = 0;
@@ -149,13 +149,13 @@ char *const *ckpt_data_real(char *const *dirs)
 		n++;
 	real = calloc(n + 2, sizeof(*real));
 	for (size_t i = 0; real && i < n; i++)
-		real[i] = data_real(dirs[i]);
+		real[i] = data_resolve_path(dirs[i]);
 	if (real && app_volume.name && !image_root.file)
-		real[n] = data_real(app_volume.place);
+		real[n] = data_resolve_path(app_volume.place);
 	return real;
 }
 
-int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 	FILE *f;
@@ -164,7 +164,7 @@ int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_
 	f = dirs && *dirs ? fopen(path, "we") : NULL;
 	if (!dirs || !*dirs)
 		return 0;
-	for (char *const *real = ckpt_data_real(dirs); f && real && *real; real++)
+	for (char *const *real = ckpt_data_resolve_path(dirs); f && real && *real; real++)
 		fprintf(f, "%s%c", *real, 0);
 	if (f && !(ferror(f) | (fclose(f) != 0)))
 		return 0;

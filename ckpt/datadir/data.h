@@ -24,13 +24,13 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 int ckpt_data_sync(char *const *dirs);
 
 /*
- * Incremental pack and unpack for pre-copy. On the source, ckpt_data_round() writes the files that changed
+ * Incremental pack and unpack for pre-copy. On the source, ckpt_data_pack_round() writes the files that changed
  * since the previous iteration to `images`, together with a full listing, and keeps its state in `base`.
  * The processes are running except in the last iteration (`frozen`). On the target, ckpt_data_apply_round()
  * applies each iteration on top of the previous ones and removes files that are no longer listed.
  */
-int ckpt_data_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
-		    char error[CKPT_ERROR_MAX]);
+int ckpt_data_pack_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
+			 char error[CKPT_ERROR_MAX]);
 int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
 			  char error[CKPT_ERROR_MAX]);
 
@@ -42,10 +42,10 @@ bool ckpt_data_is_streamed(const char *images);
  * Returns the directories as the processes see them, with root-owned symlinks resolved, followed by the place
  * of the application's volume, whose files migrate too. The result is valid until the next call.
  */
-char *const *ckpt_data_real(char *const *dirs);
+char *const *ckpt_data_resolve_path(char *const *dirs);
 /* Writes the resolved paths to the image directory, for ckpt_names_check(). */
 #define CKPT_DATA_NAMES "data.names"
-int ckpt_data_name(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
 
 /*
  * Archives the application's private /dev/shm during the freeze, and extracts it into a fresh one on the

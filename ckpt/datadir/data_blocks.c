@@ -67,7 +67,7 @@ struct data_blocks {
 
 static struct sum checksum(const uint64_t *key, const uint64_t *data, uint64_t block)
 {
-	const struct data_sum sum = data_sum(key, data);
+	const struct data_sum sum = data_checksum(key, data);
 
 	return (struct sum){block, sum.low, sum.high};
 }

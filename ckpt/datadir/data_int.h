@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 
 /* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
-char *data_real(const char *dir);
+char *data_resolve_path(const char *dir);
 
 /* Builds the path of the archive for directory number i. */
-void data_archive(char *out, size_t size, const char *images, int i);
+void data_archive_path(char *out, size_t size, const char *images, int i);
 
 /*
  * A run of GNU tar, confined to the directory `dir`. If `frozen` is set, nothing is writing to the
@@ -67,8 +67,8 @@ int data_open_regular(int dir, const char *path, int flags);
 
 /*
  * Preallocated space of directory number i, which is open as `dir`. The source lists the files that it sends
- * with data_space_put() and data_space_end(), or all files with data_space_put_all(). The target calls
- * data_space_apply() after extracting the archive. The functions return 0 or -errno.
+ * with data_reservation_put() and data_reservation_end(), or all files with data_reservation_put_all(). The target calls
+ * data_reservation_apply() after extracting the archive. The functions return 0 or -errno.
  */
 #define DATA_SLACK(size) ((64 << 10) + (size) / 100) /* blocks beyond the content that may be metadata */
 struct data_space {
@@ -78,10 +78,10 @@ struct data_space {
 	bool failed;
 };
 /* Returns the bytes to preallocate in the copy of the regular file `fd`, or 0. */
-uint64_t data_space_reserved(int fd, uint64_t size, uint64_t allocated);
-void data_space_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated);
-int data_space_end(struct data_space *s);
-int data_space_put_all(const char *images, int i, int dir);
-int data_space_apply(const char *images, int i, int into);
+uint64_t data_reserved_bytes(int fd, uint64_t size, uint64_t allocated);
+void data_reservation_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated);
+int data_reservation_end(struct data_space *s);
+int data_reservation_put_all(const char *images, int i, int dir);
+int data_reservation_apply(const char *images, int i, int into);
 
 #endif

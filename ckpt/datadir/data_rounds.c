@@ -227,7 +227,7 @@ static void mark_process(struct list *l, const char *dir, const char *pid)
 
 static void mark_mapped(struct list *l, const char *dir)
 {
-	_free_ char *real = data_real(dir);
+	_free_ char *real = data_resolve_path(dir);
 
 	proc_each_process(e)
 		if (real)
@@ -393,8 +393,8 @@ static int send_space(const char *images, int i, const char *dir, const struct l
 
 	for (const struct seen *s = l->v; s < l->v + l->n; s++)
 		if (s->by_tar && S_ISREG(s->mode))
-			data_space_put(&space, s->path, s->size, s->allocated);
-	return data_space_end(&space);
+			data_reservation_put(&space, s->path, s->size, s->allocated);
+	return data_reservation_end(&space);
 }
 
 static void list_path(char *out, size_t size, const char *images, int i, const char *what)
@@ -476,7 +476,7 @@ static int pack(const char *images, int i, const char *dir, bool frozen, struct 
 	char archive[PATH_MAX], names[PATH_MAX];
 	int err;
 
-	data_archive(archive, sizeof(archive), images, i);
+	data_archive_path(archive, sizeof(archive), images, i);
 	list_path(names, sizeof(names), images, i, "names");
 	err = fd < 0 ? fd : archive_selection(&t, archive, names, l);
 	for (int retry = 0; retry < 2 && !err && t.changed && !data_tar_is_valid(fd, archive); retry++) {
@@ -512,8 +512,8 @@ static int round_one(const char *images, const char *base, int i, const char *di
 	return err;
 }
 
-int ckpt_data_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
-		    char error[CKPT_ERROR_MAX])
+int ckpt_data_pack_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
+			 char error[CKPT_ERROR_MAX])
 {
 	char why[CKPT_ERROR_MAX] = "";
 
@@ -603,7 +603,7 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 	struct list l = {0};
 	int err;
 
-	data_archive(archive, sizeof(archive), images, i);
+	data_archive_path(archive, sizeof(archive), images, i);
 	list_path(all, sizeof(all), images, i, "list");
 	err = copy < 0 ? copy : load_list(all, &l);
 	if (!err && !first)
@@ -613,7 +613,7 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 		err = data_tar_extract(&t, archive);
 		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	}
-	err = err ?: data_space_apply(images, i, copy);
+	err = err ?: data_reservation_apply(images, i, copy);
 	if (!err && frozen)
 		err = verify_complete(copy, &l, error);
 	/* Sync now so that the final iteration does not have to wait for this data. */

@@ -47,14 +47,14 @@ static bool is_allocated(uint64_t size, uint64_t allocated)
 	return allocated >= size && allocated >= DATA_SLACK(0);
 }
 
-uint64_t data_space_reserved(int fd, uint64_t size, uint64_t allocated)
+uint64_t data_reserved_bytes(int fd, uint64_t size, uint64_t allocated)
 {
 	if (!is_allocated(size, allocated))
 		return 0;
 	return allocated >= size + DATA_SLACK(size) && excess_is_reserved(fd) ? allocated : size;
 }
 
-void data_space_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated)
+void data_reservation_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated)
 {
 	_close_ int fd = -1;
 	char list[PATH_MAX];
@@ -62,13 +62,13 @@ void data_space_put(struct data_space *s, const char *path, uint64_t size, uint6
 	if (!is_allocated(size, allocated) || s->failed)
 		return;
 	fd = data_open_regular(s->dir, path, O_RDONLY);
-	allocated = data_space_reserved(fd, size, allocated);
+	allocated = data_reserved_bytes(fd, size, allocated);
 	space_path(list, s->images, s->i);
 	s->out = s->out ?: fopen(list, "we");
 	s->failed = !s->out || fprintf(s->out, "%" PRIu64 " %s%c", allocated, path, 0) < 0;
 }
 
-int data_space_end(struct data_space *s)
+int data_reservation_end(struct data_space *s)
 {
 	return (s->out && fclose(s->out) != 0) || s->failed ? -ENOSPC : 0;
 }
@@ -81,12 +81,12 @@ static struct {
 static int put_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
 	if (type == FTW_F && S_ISREG(st->st_mode))
-		data_space_put(&walk.space, path + walk.prefix, (uint64_t)st->st_size,
-			       (uint64_t)st->st_blocks * S_BLKSIZE);
+		data_reservation_put(&walk.space, path + walk.prefix, (uint64_t)st->st_size,
+				     (uint64_t)st->st_blocks * S_BLKSIZE);
 	return 0;
 }
 
-int data_space_put_all(const char *images, int i, int dir)
+int data_reservation_put_all(const char *images, int i, int dir)
 {
 	char top[64];
 	int err;
@@ -94,7 +94,7 @@ int data_space_put_all(const char *images, int i, int dir)
 	walk.prefix = (size_t)snprintf(top, sizeof(top), "/proc/self/fd/%d/.", dir) + 1;
 	walk.space = (struct data_space){.images = images, .i = i, .dir = dir};
 	err = nftw(top, put_entry, DEPTH, FTW_PHYS) < 0 ? -errno : 0;
-	return data_space_end(&walk.space) ?: err;
+	return data_reservation_end(&walk.space) ?: err;
 }
 
 /* ---- target ---- */
@@ -112,7 +112,7 @@ static int reserve(int into, const char *path, off_t bytes)
 	return futimens(fd, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, st.st_mtim}) < 0 ? -errno : 0;
 }
 
-int data_space_apply(const char *images, int i, int into)
+int data_reservation_apply(const char *images, int i, int into)
 {
 	char list[PATH_MAX], *path;
 	_free_ char *entry = NULL;

@@ -17,7 +17,7 @@ struct data_sum {
  * NH, the hash of UMAC, on 64-bit words. The key is secret, so any two different blocks collide with
  * probability 2^-64.
  */
-static inline struct data_sum data_sum(const uint64_t key[DATA_WORDS], const uint64_t block[DATA_WORDS])
+static inline struct data_sum data_checksum(const uint64_t key[DATA_WORDS], const uint64_t block[DATA_WORDS])
 {
 	unsigned __int128 sum = 0;
 

@@ -86,7 +86,7 @@ void aio_writes_release(struct data_sender *s, enum aio_patience patience)
 	for (size_t i = 0; i < aio->in_flight.n; i++)
 		changes_apply_write(s, &aio->in_flight.write[i]);
 	if (aio->incomplete)
-		changes_suspect_all(s);
+		changes_mark_all_suspect(s);
 	aio->in_flight.n = aio->in_flight.bytes = aio->submitters = 0;
 	aio->incomplete = false;
 }

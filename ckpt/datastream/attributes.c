@@ -56,8 +56,8 @@ static ssize_t put_xattr(const char *path, const char *name, char *out, size_t r
 
 ssize_t attributes_read(int fd, const struct stat *st, char *payload)
 {
-	const struct record_attrs attrs = {
-		.reserved = S_ISREG(st->st_mode) ? data_space_reserved(fd, (uint64_t)st->st_size,
+	const struct stream_record_attrs attrs = {
+		.reserved = S_ISREG(st->st_mode) ? data_reserved_bytes(fd, (uint64_t)st->st_size,
 								       (uint64_t)st->st_blocks * S_BLKSIZE)
 						 : 0,
 		.mtime_s = st->st_mtim.tv_sec,
@@ -162,7 +162,7 @@ int attributes_apply(int fd, const char *payload, size_t len, bool *unsupported)
 {
 	const struct fd_path path = fd_path(fd);
 	struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
-	struct record_attrs attrs;
+	struct stream_record_attrs attrs;
 	struct stat st;
 	int err;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The payload of RECORD_ATTRS: struct record_attrs, and then for each extended attribute its name with a NUL, the
+ * The payload of RECORD_ATTRS: struct stream_record_attrs, and then for each extended attribute its name with a NUL, the
  * length of its value in 32 bits, and the value. ACLs are extended attributes. The fds may have O_PATH.
  */
 #ifndef SSI_DATASTREAM_ATTRIBUTES_H

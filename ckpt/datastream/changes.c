@@ -38,19 +38,19 @@ static int64_t ctime_ns(const struct stat *st)
 }
 
 /* A mapping that began during this pass may be unknown, and its further writes leave the ctime unchanged. */
-void changes_note(const struct dir *d, struct node *n, const struct stat *st)
+void changes_record_node_state(const struct sent_directory *d, struct tree_node *n, const struct stat *st)
 {
 	n->ctime_ns = ctime_ns(st);
 	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, DATA_SLOW_WRITE_S);
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
-static bool keeps_ctime(const struct dir *d)
+static bool keeps_ctime(const struct sent_directory *d)
 {
 	return d->fs_type != TMPFS_MAGIC && d->fs_type != RAMFS_MAGIC;
 }
 
-bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st)
+bool changes_file_may_differ(const struct sent_directory *d, const struct tree_node *n, const struct stat *st)
 {
 	const bool recent = n->age_s < (d->untracked && n->type == S_IFREG ? DATA_SLOW_WRITE_S : SAME_TIME_S);
 
@@ -60,14 +60,14 @@ bool changes_may_differ(const struct dir *d, const struct node *n, const struct 
 
 /* ---- the tracer ---- */
 
-static void suspect(struct dir *d, struct node *n)
+static void suspect(struct sent_directory *d, struct tree_node *n)
 {
 	if (n->type == S_IFREG)
-		tree_change_all(&d->tree, n);
+		tree_mark_all_changed(&d->tree, n);
 }
 
 /* A file that has the size of a new truncate() may have been its object; see the map `lengths` of the tracer. */
-static bool may_be_truncated(struct node *n, uint32_t truncation)
+static bool may_be_truncated(struct tree_node *n, uint32_t truncation)
 {
 	const bool is_new = truncation && truncation != n->truncation;
 
@@ -75,7 +75,7 @@ static bool may_be_truncated(struct node *n, uint32_t truncation)
 	return is_new;
 }
 
-void changes_check_size(struct dir *d, struct node *n, uint64_t size)
+void changes_check_size(struct sent_directory *d, struct tree_node *n, uint64_t size)
 {
 	if (d->sender->tracer && n->modified)
 		n->pending.all |= may_be_truncated(n, file_writes_truncation(d->sender->tracer, size));
@@ -85,13 +85,13 @@ void changes_apply_write(struct data_sender *s, const struct file_write *w)
 {
 	for_each_dir(d, s)
 		index_for_each(l, &d->tree.by_inode, w->inode) {
-			struct node *n = link_owner(l, struct node, by_inode);
+			struct tree_node *n = link_owner(l, struct tree_node, by_inode);
 
 			d->tree.changed += w->to == FILE_WRITE_END ? 0 : w->to - w->from;
 			if (may_be_truncated(n, w->truncation) || w->kind != FILE_WRITE_RANGE)
 				suspect(d, n);
 			else
-				tree_change_range(&d->tree, n, w->from, w->to);
+				tree_mark_range_changed(&d->tree, n, w->from, w->to);
 		}
 }
 
@@ -109,18 +109,18 @@ static void on_write(void *sender, const struct file_write *w)
 		changes_apply_write(sender, w);
 }
 
-void changes_suspect_all(struct data_sender *s)
+void changes_mark_all_suspect(struct data_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
-			suspect(d, link_owner(l, struct node, by_handle));
+			suspect(d, link_owner(l, struct tree_node, by_handle));
 }
 
-static void suspect_modified(struct dir *d)
+static void suspect_modified(struct sent_directory *d)
 {
 	index_for_all(l, &d->tree.by_handle) {
-		if (link_owner(l, struct node, by_handle)->modified)
-			suspect(d, link_owner(l, struct node, by_handle));
+		if (link_owner(l, struct tree_node, by_handle)->modified)
+			suspect(d, link_owner(l, struct tree_node, by_handle));
 	}
 }
 
@@ -141,16 +141,17 @@ static void on_doubts(struct data_sender *s, unsigned int doubts)
 
 /* ---- fanotify ---- */
 
-static void on_inode_event(struct dir *d, struct node *n, const struct fanotify_event_metadata *e)
+static void on_inode_event(struct sent_directory *d, struct tree_node *n,
+			   const struct fanotify_event_metadata *e)
 {
-	tree_queue(&d->tree, n, QUEUE_CONTENT);
+	tree_queue_node(&d->tree, n, QUEUE_CONTENT);
 	n->modified |= e->mask & FAN_MODIFY;
 	if (e->mask & WRITE_EVENTS && !file_writes_traces(d->sender->tracer, e->pid))
 		suspect(d, n);
 }
 
 /* An event about a file names both the file and its directory. An event about a directory has the name ".". */
-static void on_record(struct dir *d, const struct fanotify_event_metadata *e,
+static void on_record(struct sent_directory *d, const struct fanotify_event_metadata *e,
 		      const struct fanotify_event_info_fid *record)
 {
 	const struct file_handle *handle = (const void *)record->handle;
@@ -160,17 +161,17 @@ static void on_record(struct dir *d, const struct fanotify_event_metadata *e,
 				   : ".";
 
 	index_for_each(l, &d->tree.by_handle, key) {
-		struct node *n = link_owner(l, struct node, by_handle);
+		struct tree_node *n = link_owner(l, struct tree_node, by_handle);
 
 		if (strcmp(name, ".") == 0)
 			on_inode_event(d, n, e);
 		else if (e->mask & NAME_EVENTS && n->type == S_IFDIR)
-			tree_change_name(&d->tree, n, name);
+			tree_mark_name_changed(&d->tree, n, name);
 	}
 }
 
 /* Events are aligned to only four bytes. */
-static size_t on_event(struct dir *d, const char *event)
+static size_t on_event(struct sent_directory *d, const char *event)
 {
 	const struct fanotify_event_info_fid *record;
 	struct fanotify_event_metadata e;
@@ -184,7 +185,7 @@ static size_t on_event(struct dir *d, const char *event)
 	return e.event_len;
 }
 
-static void read_events(struct dir *d)
+static void read_events(struct sent_directory *d)
 {
 	static char events[1 << 16] __attribute__((aligned(8)));
 
@@ -214,7 +215,7 @@ void changes_collect(struct data_sender *s)
 }
 
 /* A mark on the directory alone would miss a write through a hard link elsewhere. */
-void changes_watch(struct dir *d, int fd, mode_t type)
+void changes_watch_file(struct sent_directory *d, int fd, mode_t type)
 {
 	if (d->marks_inodes && !d->untracked &&
 	    fanotify_mark(d->notify, FAN_MARK_ADD, type == S_IFDIR ? ALL_EVENTS : FILE_EVENTS, AT_FDCWD,
@@ -227,7 +228,7 @@ void changes_watch(struct dir *d, int fd, mode_t type)
  * writable layer of an image through other inodes. Pages in memory are never written back, and those of an overlay
  * belong to another inode.
  */
-enum data_tracking data_tracking_of(const char *dir, long fs_type)
+enum data_tracking data_tracking_method(const char *dir, long fs_type)
 {
 	if (image_is_layer(dir))
 		return DATA_TRACKS_NOTHING;
@@ -244,13 +245,13 @@ enum data_tracking data_tracking_of(const char *dir, long fs_type)
 	}
 }
 
-static bool is_trackable(const struct dir *d)
+static bool is_trackable(const struct sent_directory *d)
 {
-	return d->device && data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
+	return d->device && data_tracking_method(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
 }
 
 /* Overlays and Btrfs subvolumes accept no mark on the whole file system. */
-static void watch_dir(struct dir *d)
+static void watch_dir(struct sent_directory *d)
 {
 	if (d->sender->tracer && is_trackable(d))
 		d->notify = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_MARKS | FAN_REPORT_FID |
@@ -259,14 +260,14 @@ static void watch_dir(struct dir *d)
 	d->untracked = d->notify < 0;
 	d->marks_inodes = !d->untracked && fanotify_mark(d->notify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM,
 							 ALL_EVENTS, AT_FDCWD, fd_path(d->fd).text) < 0;
-	changes_watch(d, d->fd, S_IFDIR);
+	changes_watch_file(d, d->fd, S_IFDIR);
 	if (d->untracked) { /* the kernel may have no file handles for it either */
 		close_fd(&d->notify);
 		d->notify = -1;
 	}
 }
 
-void changes_begin(struct data_sender *s)
+void changes_begin_tracking(struct data_sender *s)
 {
 	bool any = false;
 
@@ -280,7 +281,7 @@ void changes_begin(struct data_sender *s)
 	mappings_find(s, true);
 }
 
-void changes_end(struct data_sender *s)
+void changes_end_tracking(struct data_sender *s)
 {
 	for_each_dir(d, s)
 		close_fd(&d->notify);

@@ -56,7 +56,7 @@ static off_t find_hole(int fd, uint64_t data, uint64_t end, uint64_t size)
 	return (off_t)data;
 }
 
-int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size)
+int file_seek_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size)
 {
 	off_t data = lseek(fd, (off_t)*from, SEEK_DATA);
 	off_t hole = data < 0 || (uint64_t)data >= end ? data : find_hole(fd, (uint64_t)data, end, size);
@@ -68,7 +68,8 @@ int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t 
 	return 0;
 }
 
-int file_sums(struct summer *s, int fd, uint64_t at, size_t len, struct data_sum sums[CHUNK_BLOCKS])
+int file_compute_checksums(struct checksum_state *s, int fd, uint64_t at, size_t len,
+			   struct data_sum sums[CHUNK_BLOCKS])
 {
 	const size_t blocks = (len + DATA_BLOCK - 1) / DATA_BLOCK;
 	const ssize_t n = file_read(fd, s->chunk, len, at);
@@ -77,7 +78,7 @@ int file_sums(struct summer *s, int fd, uint64_t at, size_t len, struct data_sum
 		return (int)n;
 	memset((char *)s->chunk + n, 0, blocks * DATA_BLOCK - (size_t)n);
 	for (size_t i = 0; i < blocks; i++)
-		sums[i] = data_sum(s->key, s->chunk + i * DATA_WORDS);
+		sums[i] = data_checksum(s->key, s->chunk + i * DATA_WORDS);
 	return (int)blocks;
 }
 
@@ -88,10 +89,10 @@ static bool is_zero(const uint64_t *block)
 	return !*block && !memcmp(block, block + 1, DATA_BLOCK - sizeof(*block));
 }
 
-static int digest_chunk(struct summer *s, int fd, uint64_t at, struct data_sum *content)
+static int digest_chunk(struct checksum_state *s, int fd, uint64_t at, struct data_sum *content)
 {
 	struct data_sum sums[CHUNK_BLOCKS];
-	const int n = file_sums(s, fd, at, RECORD_CHUNK, sums);
+	const int n = file_compute_checksums(s, fd, at, RECORD_CHUNK, sums);
 
 	for (int i = 0; i < n; i++) {
 		const uint64_t offset = at + (uint64_t)i * DATA_BLOCK;
@@ -104,14 +105,14 @@ static int digest_chunk(struct summer *s, int fd, uint64_t at, struct data_sum *
 	return n < 0 ? n : 0;
 }
 
-static int digest_regular(struct summer *s, int path_fd, struct data_digest *d, void (*progress)(void *arg),
-			  void *arg)
+static int digest_regular(struct checksum_state *s, int path_fd, struct data_digest *d,
+			  void (*progress)(void *arg), void *arg)
 {
 	_close_ int fd = file_reopen(path_fd, O_RDONLY);
 	uint64_t at = 0, to = 0;
 	int err = fd < 0 ? fd : 0;
 
-	while (!err && at < d->size && !(err = file_next_data(fd, &at, &to, d->size, d->size)) &&
+	while (!err && at < d->size && !(err = file_seek_next_data(fd, &at, &to, d->size, d->size)) &&
 	       at < d->size)
 		for (at -= at % RECORD_CHUNK; !err && at < to; at += RECORD_CHUNK) {
 			err = digest_chunk(s, fd, at, &d->content);
@@ -135,7 +136,8 @@ static int count_entries(int path_fd, uint64_t *n)
 	return fd < 0 ? fd : 0;
 }
 
-int file_digest(struct summer *s, int fd, struct data_digest *d, void (*progress)(void *arg), void *arg)
+int file_digest(struct checksum_state *s, int fd, struct data_digest *d, void (*progress)(void *arg),
+		void *arg)
 {
 	char target[PATH_MAX];
 	struct stat st;

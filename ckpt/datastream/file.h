@@ -23,9 +23,9 @@ ssize_t file_read(int fd, void *buf, size_t len, uint64_t at);
  * Finds the first range with data within [*from, end). Sets *from and *to, both to `end` if there is none.
  * `size` is that of the file. Returns 0 or -errno.
  */
-int file_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size);
+int file_seek_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size);
 
-struct summer {
+struct checksum_state {
 	uint64_t key[DATA_WORDS];
 	uint64_t chunk[RECORD_CHUNK / 8];
 };
@@ -33,7 +33,8 @@ struct summer {
  * Reads up to RECORD_CHUNK bytes into s->chunk, and computes the checksum of each block. Zeros complete the last
  * block and replace bytes beyond the end of the file. Returns the number of blocks.
  */
-int file_sums(struct summer *s, int fd, uint64_t at, size_t len, struct data_sum sums[CHUNK_BLOCKS]);
+int file_compute_checksums(struct checksum_state *s, int fd, uint64_t at, size_t len,
+			   struct data_sum sums[CHUNK_BLOCKS]);
 
 /* What the checking mode compares. It does not depend on the file system, or on which zeros are holes. */
 struct data_digest {
@@ -43,6 +44,7 @@ struct data_digest {
 	struct data_sum content;
 };
 /* `fd` may have O_PATH. `progress` may be NULL. */
-int file_digest(struct summer *s, int fd, struct data_digest *d, void (*progress)(void *arg), void *arg);
+int file_digest(struct checksum_state *s, int fd, struct data_digest *d, void (*progress)(void *arg),
+		void *arg);
 
 #endif

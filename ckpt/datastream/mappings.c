@@ -21,7 +21,7 @@
 
 /* A file_key() that has had a shared mapping at some time during the migration. */
 struct mapping {
-	struct link link;
+	struct tree_index_link link;
 	enum mapping_access access;
 };
 
@@ -29,11 +29,11 @@ struct mapping {
 
 void mappings_note(struct data_sender *s, uint64_t inode, enum mapping_access access)
 {
-	struct link *l = index_find(&s->mappings, inode, NULL);
+	struct tree_index_link *l = tree_index_find(&s->mappings, inode, NULL);
 	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
 
 	if (!l)
-		index_add(&s->mappings, &m->link, inode);
+		tree_index_add(&s->mappings, &m->link, inode);
 	m->access = access > m->access ? access : m->access;
 }
 
@@ -56,7 +56,7 @@ static bool may_become_writable(pid_t pid, const struct procfs_map *map)
  * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
  * Other paths are not looked up, because an unreachable file server would block that.
  */
-static void note_by_path(struct dir *d, const char *mapped, enum mapping_access access)
+static void note_by_path(struct sent_directory *d, const char *mapped, enum mapping_access access)
 {
 	char stored[PATH_MAX];
 	const char *path = image_node_path(mapped, stored);
@@ -111,7 +111,7 @@ void mappings_find(struct data_sender *s, bool of_others)
 void mappings_free(struct data_sender *s)
 {
 	for (size_t i = 0; i < s->mappings.size; i++)
-		for (struct link *l = s->mappings.slots[i], *next; l; l = next) {
+		for (struct tree_index_link *l = s->mappings.slots[i], *next; l; l = next) {
 			next = l->next;
 			free(link_owner(l, struct mapping, link));
 		}
@@ -120,7 +120,7 @@ void mappings_free(struct data_sender *s)
 
 /* ---- comparing or tracking their files ---- */
 
-static bool changes_unseen(const struct link *mapping, const struct node *n)
+static bool changes_unseen(const struct tree_index_link *mapping, const struct tree_node *n)
 {
 	const enum mapping_access access = link_owner(mapping, struct mapping, link)->access;
 
@@ -128,22 +128,22 @@ static bool changes_unseen(const struct link *mapping, const struct node *n)
 	       (access == MAPPING_UNTRACKED || (access == MAPPING_WRITES && !n->reports_dirty_pages));
 }
 
-void mappings_suspect_files(struct dir *d)
+void mappings_suspect_files(struct sent_directory *d)
 {
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
-			if (changes_unseen(m, link_owner(l, struct node, by_inode)))
-				tree_change_all(&d->tree, link_owner(l, struct node, by_inode));
+			if (changes_unseen(m, link_owner(l, struct tree_node, by_inode)))
+				tree_mark_all_changed(&d->tree, link_owner(l, struct tree_node, by_inode));
 }
 
-uint64_t mappings_suspected_bytes(struct dir *d)
+uint64_t mappings_suspected_bytes(struct sent_directory *d)
 {
 	uint64_t bytes = 0;
 
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
-			if (changes_unseen(m, link_owner(l, struct node, by_inode)))
-				bytes += link_owner(l, struct node, by_inode)->stored;
+			if (changes_unseen(m, link_owner(l, struct tree_node, by_inode)))
+				bytes += link_owner(l, struct tree_node, by_inode)->stored;
 	return bytes;
 }
 
@@ -151,7 +151,7 @@ void mappings_forget_tracking(struct data_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
-			link_owner(l, struct node, by_handle)->reports_dirty_pages = false;
+			link_owner(l, struct tree_node, by_handle)->reports_dirty_pages = false;
 }
 
 /* Persistent memory is mapped without the page cache. */
@@ -162,21 +162,21 @@ static bool has_page_cache(int fd)
 	return statx(fd, "", AT_EMPTY_PATH, 0, &sx) == 0 && !(sx.stx_attributes & STATX_ATTR_DAX);
 }
 
-void mappings_begin_tracking(struct dir *d, struct node *n, int fd)
+void mappings_begin_tracking(struct sent_directory *d, struct tree_node *n, int fd)
 {
 	struct data_sender *s = d->sender;
-	struct link *m = index_find(&s->mappings, n->by_inode.key, NULL);
+	struct tree_index_link *m = tree_index_find(&s->mappings, n->by_inode.key, NULL);
 
 	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||
 	    d->untracked || s->pass != DATA_PASS_ROUND ||
-	    data_tracking_of(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
+	    data_tracking_method(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
 		return;
 	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
 	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
 }
 
 /* An error stays pending for the application's own descriptors. */
-void mappings_write_back(struct dir *d, struct node *n, int fd, bool may_be_much)
+void mappings_write_back(struct sent_directory *d, struct tree_node *n, int fd, bool may_be_much)
 {
 	const unsigned int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
 				   SYNC_FILE_RANGE_WAIT_AFTER;
@@ -187,6 +187,6 @@ void mappings_write_back(struct dir *d, struct node *n, int fd, bool may_be_much
 	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += step) {
 		if (sync_file_range(fd, (off_t)at, (off_t)step, flags) < 0)
 			n->reports_dirty_pages = false;
-		send_tick(d->sender);
+		sender_report_progress(d->sender);
 	}
 }

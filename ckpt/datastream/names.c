@@ -34,7 +34,7 @@ static uint64_t overlay_inode(int fd)
 	return inode;
 }
 
-int names_identify(const struct dir *d, int fd, struct identity *id, struct stat *st)
+int sender_identify_name(const struct sent_directory *d, int fd, struct file_identity *id, struct stat *st)
 {
 	union {
 		struct file_handle handle;
@@ -68,28 +68,29 @@ static bool is_gone(int err)
 	return err == -ENOENT || err == -ENOTDIR || err == -ELOOP || err == -EXDEV || err == -ESTALE;
 }
 
-static int open_name(struct dir *d, const struct node *n, const struct name *name, char path[PATH_MAX],
-		     struct stat *st)
+static int open_name(struct sent_directory *d, const struct tree_node *n, const struct tree_name *name,
+		     char path[PATH_MAX], struct stat *st)
 {
-	const int len = tree_path(&d->tree, name, path);
+	const int len = tree_node_path(&d->tree, name, path);
 	_close_ int fd = -1;
-	struct identity id;
+	struct file_identity id;
 	int err;
 
 	if (len < 0)
-		return send_fail(d, RECORD_COPY, len);
+		return sender_record_failure(d, RECORD_COPY, len);
 	if (*path != *RECORD_COPY)
 		return -ESTALE;
 	fd = file_open_below(d->fd, path + (name ? 2 : 1), O_PATH);
-	err = fd < 0 ? fd : names_identify(d, fd, &id, st);
-	if (is_gone(err) || (!err && !node_is(n, &id)))
+	err = fd < 0 ? fd : sender_identify_name(d, fd, &id, st);
+	if (is_gone(err) || (!err && !tree_node_has_identity(n, &id)))
 		return -ESTALE;
-	return err ? send_fail(d, path, err) : take_fd(fd);
+	return err ? sender_record_failure(d, path, err) : take_fd(fd);
 }
 
-int names_open(struct dir *d, const struct node *n, char path[PATH_MAX], struct stat *st)
+int sender_open_node(struct sent_directory *d, const struct tree_node *n, char path[PATH_MAX],
+		     struct stat *st)
 {
-	const struct name *name = LIST_FIRST(&n->names);
+	const struct tree_name *name = LIST_FIRST(&n->names);
 	int fd;
 
 	do
@@ -101,50 +102,51 @@ int names_open(struct dir *d, const struct node *n, char path[PATH_MAX], struct 
 /* ---- changing the target's copy ---- */
 
 /* The payload is the PATH of `first`, and then that of `second` or else `text`. */
-static int put(struct dir *d, struct record head, const struct name *first, const struct name *second,
-	       const char *text)
+static int put(struct sent_directory *d, struct stream_record head, const struct tree_name *first,
+	       const struct tree_name *second, const char *text)
 {
-	char *payload = wire_space(d->sender);
+	char *payload = wire_reserve_space(d->sender);
 	int len, more;
 
 	if (!payload)
 		return -ECONNRESET;
-	len = tree_path(&d->tree, first, payload);
+	len = tree_node_path(&d->tree, first, payload);
 	if (len < 0)
-		return send_fail(d, RECORD_COPY, len);
-	more = second ? tree_path(&d->tree, second, payload + len + 1)
+		return sender_record_failure(d, RECORD_COPY, len);
+	more = second ? tree_node_path(&d->tree, second, payload + len + 1)
 		      : sprintf(payload + len + 1, "%s", text);
 	if (more < 0)
-		return send_fail(d, RECORD_COPY, more);
+		return sender_record_failure(d, RECORD_COPY, more);
 	head.dir = d->number;
 	head.len = (uint32_t)(len + more + 2);
-	wire_add(d->sender, head);
+	wire_append_bytes(d->sender, head);
 	/* This changes the modification times of the target's directories. */
-	tree_queue(&d->tree, first->dir, QUEUE_CONTENT);
-	tree_queue(&d->tree, (second ?: first)->dir, QUEUE_CONTENT);
+	tree_queue_node(&d->tree, first->dir, QUEUE_CONTENT);
+	tree_queue_node(&d->tree, (second ?: first)->dir, QUEUE_CONTENT);
 	return 0;
 }
 
-static int remove_name(struct dir *d, struct name *name)
+static int remove_name(struct sent_directory *d, struct tree_name *name)
 {
-	const int err = put(d, (struct record){.type = RECORD_REMOVE}, name, NULL, "");
+	const int err = put(d, (struct stream_record){.type = RECORD_REMOVE}, name, NULL, "");
 
 	tree_remove_name(&d->tree, name);
 	return err;
 }
 
 /* Gives the inode of `old` another name. With RECORD_RENAME it loses the old one. */
-static int add_name(struct dir *d, enum record_type how, struct name *old, struct node *dir, const char *text)
+static int add_name(struct sent_directory *d, enum record_type how, struct tree_name *old,
+		    struct tree_node *dir, const char *text)
 {
-	const struct name *added = tree_add_name(&d->tree, dir, text, old->node);
-	const int err = put(d, (struct record){.type = how}, old, added, NULL);
+	const struct tree_name *added = tree_add_name(&d->tree, dir, text, old->node);
+	const int err = put(d, (struct stream_record){.type = how}, old, added, NULL);
 
 	if (how == RECORD_RENAME)
 		tree_remove_name(&d->tree, old);
 	return err;
 }
 
-static int detach(struct dir *d, struct name *name)
+static int detach(struct sent_directory *d, struct tree_name *name)
 {
 	char text[16];
 
@@ -154,24 +156,25 @@ static int detach(struct dir *d, struct name *name)
 	return add_name(d, RECORD_RENAME, name, d->tree.spare, text);
 }
 
-static int attach(struct dir *d, struct node *n, struct node *dir, const char *text)
+static int attach(struct sent_directory *d, struct tree_node *n, struct tree_node *dir, const char *text)
 {
-	struct name *old = LIST_FIRST(&n->names);
+	struct tree_name *old = LIST_FIRST(&n->names);
 
 	if (n->type != S_IFDIR)
 		return add_name(d, old->dir == d->tree.spare ? RECORD_RENAME : RECORD_LINK, old, dir, text);
-	if (tree_is_below(dir, n)) { /* renames since `dir` was opened have reversed their order */
-		tree_change_name(&d->tree, dir, text);
+	if (tree_node_is_below(dir, n)) { /* renames since `dir` was opened have reversed their order */
+		tree_mark_name_changed(&d->tree, dir, text);
 		return 0;
 	}
 	return add_name(d, RECORD_RENAME, old, dir, text);
 }
 
 /* Returns the node that another data directory has for the same inode, and sets *other. */
-static struct node *find_elsewhere(const struct dir *d, const struct identity *id, struct dir **other)
+static struct tree_node *find_elsewhere(const struct sent_directory *d, const struct file_identity *id,
+					struct sent_directory **other)
 {
 	for_each_dir(o, d->sender) {
-		struct node *n = o == d ? NULL : tree_find(&o->tree, id);
+		struct tree_node *n = o == d ? NULL : tree_find_node(&o->tree, id);
 
 		*other = o;
 		if (n)
@@ -181,10 +184,11 @@ static struct node *find_elsewhere(const struct dir *d, const struct identity *i
 }
 
 /* Both trees then have a node for the one copy, and each of them sends the changes. */
-static int link_across(struct dir *other, const struct node *existing, struct dir *d, const struct name *name)
+static int link_across(struct sent_directory *other, const struct tree_node *existing,
+		       struct sent_directory *d, const struct tree_name *name)
 {
 	struct data_sender *s = d->sender;
-	char *payload = wire_space(s);
+	char *payload = wire_reserve_space(s);
 	int len, more;
 
 	if (!payload)
@@ -196,97 +200,99 @@ static int link_across(struct dir *other, const struct node *existing, struct di
 			 other->name, d->name);
 		return -EXDEV;
 	}
-	len = tree_path(&other->tree, LIST_FIRST(&existing->names), payload);
-	more = len < 0 ? len : tree_path(&d->tree, name, payload + len + 1);
+	len = tree_node_path(&other->tree, LIST_FIRST(&existing->names), payload);
+	more = len < 0 ? len : tree_node_path(&d->tree, name, payload + len + 1);
 	if (more < 0)
-		return send_fail(d, RECORD_COPY, more);
-	wire_add(s, (struct record){RECORD_LINK, d->number, (uint32_t)(len + more + 2), other->number + 1U});
-	tree_queue(&d->tree, name->dir, QUEUE_CONTENT);
+		return sender_record_failure(d, RECORD_COPY, more);
+	wire_append_bytes(s, (struct stream_record){RECORD_LINK, d->number, (uint32_t)(len + more + 2),
+						    other->number + 1U});
+	tree_queue_node(&d->tree, name->dir, QUEUE_CONTENT);
 	return 0;
 }
 
-static int create(struct dir *d, int fd, const struct identity *id, const struct stat *st, struct node *dir,
-		  const char *text)
+static int create(struct sent_directory *d, int fd, const struct file_identity *id, const struct stat *st,
+		  struct tree_node *dir, const char *text)
 {
-	struct node *n = tree_add(&d->tree, id, st->st_mode & S_IFMT);
-	const struct name *name = tree_add_name(&d->tree, dir, text, n);
+	struct tree_node *n = tree_add_node(&d->tree, id, st->st_mode & S_IFMT);
+	const struct tree_name *name = tree_add_name(&d->tree, dir, text, n);
 	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
-	struct dir *other = NULL;
-	const struct node *existing = n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other)
-									     : NULL;
+	struct sent_directory *other = NULL;
+	const struct tree_node *existing =
+		n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other) : NULL;
 	char target[PATH_MAX] = "";
 
-	changes_watch(d, fd, n->type);
-	tree_queue(&d->tree, n, QUEUE_CONTENT);
+	changes_watch_file(d, fd, n->type);
+	tree_queue_node(&d->tree, n, QUEUE_CONTENT);
 	if (existing)
 		return link_across(other, existing, d, name);
 	if (n->type == S_IFLNK && readlinkat(fd, "", target, sizeof(target) - 1) < 0)
-		return send_fail(d, RECORD_COPY, -errno);
+		return sender_record_failure(d, RECORD_COPY, -errno);
 	if (n->type == S_IFDIR) {
-		tree_change_all(&d->tree, n);
-		tree_queue_now(&d->tree, n, QUEUE_NAMES);
+		tree_mark_all_changed(&d->tree, n);
+		tree_queue_node_first(&d->tree, n, QUEUE_NAMES);
 	} else if (n->type == S_IFREG) {
-		tree_expect(&d->tree, n, size < allocated ? size : allocated);
+		tree_expect_bytes(&d->tree, n, size < allocated ? size : allocated);
 		n->size = d->has_old ? size : 0;
 		n->pending.all = d->has_old;
 	}
-	return put(d, (struct record){.type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size}, name,
-		   NULL, target);
+	return put(d, (struct stream_record){.type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size},
+		   name, NULL, target);
 }
 
 /* ---- examining names ---- */
 
-static int fail_at(struct dir *d, const struct node *dir, int err)
+static int fail_at(struct sent_directory *d, const struct tree_node *dir, int err)
 {
 	char path[PATH_MAX];
 
-	return send_fail(d, tree_path(&d->tree, LIST_FIRST(&dir->names), path) < 0 ? RECORD_COPY : path, err);
+	return sender_record_failure(
+		d, tree_node_path(&d->tree, LIST_FIRST(&dir->names), path) < 0 ? RECORD_COPY : path, err);
 }
 
 /* Saves a walk most of its system calls. Any other inode under this name would have a later ctime. */
-static bool is_untouched(const struct dir *d, const struct name *name, int dir_fd)
+static bool is_untouched(const struct sent_directory *d, const struct tree_name *name, int dir_fd)
 {
 	struct stat st;
 
 	return name && d->walking && fstatat(dir_fd, name->text, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 	       file_key(d->device, st.st_ino) == name->node->by_inode.key &&
-	       !changes_may_differ(d, name->node, &st);
+	       !changes_file_may_differ(d, name->node, &st);
 }
 
-static int examine(struct dir *d, struct node *dir, int dir_fd, const char *text)
+static int examine(struct sent_directory *d, struct tree_node *dir, int dir_fd, const char *text)
 {
-	struct name *name = tree_find_name(&d->tree, dir, text);
+	struct tree_name *name = tree_find_name(&d->tree, dir, text);
 	_close_ int fd = -1;
-	struct identity id;
-	struct node *n;
+	struct file_identity id;
+	struct tree_node *n;
 	struct stat st;
 	int err;
 
 	d->sender->examined++;
-	send_tick(d->sender);
+	sender_report_progress(d->sender);
 	if (is_untouched(d, name, dir_fd) || (!name && data_mount_hides(dir_fd, text)))
 		return 0;
 	fd = file_open_below(dir_fd, text, O_PATH);
-	err = fd < 0 ? fd : names_identify(d, fd, &id, &st);
+	err = fd < 0 ? fd : sender_identify_name(d, fd, &id, &st);
 	if (err && !is_gone(err))
 		return fail_at(d, dir, err);
 	if (err || S_ISSOCK(st.st_mode)) /* CRIU binds a socket again */
 		return name ? detach(d, name) : 0;
-	n = tree_find(&d->tree, &id);
-	if (n && d->walking && n->type != S_IFDIR && changes_may_differ(d, n, &st))
-		tree_change_all(&d->tree, n);
+	n = tree_find_node(&d->tree, &id);
+	if (n && d->walking && n->type != S_IFDIR && changes_file_may_differ(d, n, &st))
+		tree_mark_all_changed(&d->tree, n);
 	if (name && name->node == n)
 		return 0;
 	err = name ? detach(d, name) : 0;
 	return err ?: n ? attach(d, n, dir, text) : create(d, fd, &id, &st, dir, text);
 }
 
-static int examine_all(struct dir *d, struct node *dir, int path_fd)
+static int examine_all(struct sent_directory *d, struct tree_node *dir, int path_fd)
 {
 	const int fd = file_reopen(path_fd, O_RDONLY | O_DIRECTORY);
 	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
 	const uint32_t reading = ++d->serial;
-	struct name *name, *next;
+	struct tree_name *name, *next;
 	struct dirent *e;
 	int err = 0;
 
@@ -310,33 +316,33 @@ static int examine_all(struct dir *d, struct node *dir, int path_fd)
 	return err;
 }
 
-static int examine_pending(struct dir *d, struct node *dir, int fd)
+static int examine_pending(struct sent_directory *d, struct tree_node *dir, int fd)
 {
-	const struct pending p = tree_take(&d->tree, dir);
+	const struct pending_changes p = tree_take_queued_node(&d->tree, dir);
 	_free_ char *list = p.list;
 	int err = p.all ? examine_all(d, dir, fd) : 0;
 
 	for (size_t at = 0; !err && at < p.len; at += strlen(list + at) + 1)
 		err = examine(d, dir, fd, list + at);
-	tree_queue(&d->tree, dir, QUEUE_CONTENT);
+	tree_queue_node(&d->tree, dir, QUEUE_CONTENT);
 	return err;
 }
 
 /* Returns 1 if some directories had to wait and others did not, 0 otherwise, or -errno. */
-static int examine_queue(struct dir *d)
+static int examine_queue(struct sent_directory *d)
 {
 	bool waits = false, advanced = false;
 	char path[PATH_MAX];
-	struct node *dir;
+	struct tree_node *dir;
 	struct stat st;
 
 	d->tree.epoch++;
-	while ((dir = tree_next(&d->tree, QUEUE_NAMES))) {
-		_close_ int fd = names_open(d, dir, path, &st);
+	while ((dir = tree_next_node(&d->tree, QUEUE_NAMES))) {
+		_close_ int fd = sender_open_node(d, dir, path, &st);
 		const int err = fd < 0 ? fd : examine_pending(d, dir, fd);
 
 		if (fd == -ESTALE)
-			tree_queue(&d->tree, dir, QUEUE_NAMES);
+			tree_queue_node(&d->tree, dir, QUEUE_NAMES);
 		else if (err)
 			return err;
 		waits |= fd < 0;
@@ -346,13 +352,13 @@ static int examine_queue(struct dir *d)
 }
 
 /* Deleting a large file takes time, so near the freeze that is left to the removal of the staging directory. */
-static int empty_spare(struct dir *d)
+static int empty_spare(struct sent_directory *d)
 {
-	struct node *dir = d->tree.spare;
+	struct tree_node *dir = d->tree.spare;
 	int err = 0;
 
 	while (!err && (dir != d->tree.spare || !LIST_EMPTY(&dir->children))) {
-		struct name *name = LIST_FIRST(&dir->children) ?: LIST_FIRST(&dir->names);
+		struct tree_name *name = LIST_FIRST(&dir->children) ?: LIST_FIRST(&dir->names);
 
 		dir = LIST_EMPTY(&name->node->children) ? name->dir : name->node;
 		if (dir == name->node)
@@ -365,7 +371,7 @@ static int empty_spare(struct dir *d)
 	return err;
 }
 
-int names_send(struct dir *d)
+int sender_send_names(struct sent_directory *d)
 {
 	int result = 1;
 

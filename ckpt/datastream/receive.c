@@ -27,14 +27,14 @@ struct data_receiver {
 	int file;
 	uint64_t tag, size;
 	/* The current record. */
-	struct record record;
+	struct stream_record record;
 	char path[PATH_MAX]; /* the last path, for messages */
 	char payload[RECORD_PAYLOAD_MAX + 1];
 	char buffer[1 << 16];
-	struct summer summer;
+	struct checksum_state summer;
 };
 
-static int reply(int stream, struct record head, const void *payload)
+static int reply(int stream, struct stream_record head, const void *payload)
 {
 	char message[sizeof(head) + CKPT_ERROR_MAX];
 
@@ -103,7 +103,7 @@ static void fill_from_old(int old, const char *path, int to, uint64_t size)
 				   : -1;
 	uint64_t at = 0, end;
 
-	while (from >= 0 && at < size && file_next_data(from, &at, &end, size, size) == 0) {
+	while (from >= 0 && at < size && file_seek_next_data(from, &at, &end, size, size) == 0) {
 		off_t in = (off_t)at, out = in;
 
 		/* XFS and Btrfs share the blocks instead of copying them. */
@@ -231,7 +231,7 @@ static int write_at(int fd, const void *data, size_t len, uint64_t at)
 
 static int on_data(struct data_receiver *r)
 {
-	const struct record *h = &r->record;
+	const struct stream_record *h = &r->record;
 	const int err = is_within_file(r, h->len) ? write_at(r->file, r->payload, h->len, h->a) : -EBADMSG;
 
 	if (!err && h->len == RECORD_CHUNK) /* keep the disk busy while the rest arrives */
@@ -256,7 +256,7 @@ static int on_hole(struct data_receiver *r)
 	int err = is_within_file(r, r->record.b) ? 0 : -EBADMSG;
 
 	for (uint64_t at = r->record.a, to = 0; !err && at < end; at = to) {
-		err = file_next_data(r->file, &at, &to, end, r->size);
+		err = file_seek_next_data(r->file, &at, &to, end, r->size);
 		if (!err && at < to &&
 		    fallocate(r->file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)at,
 			      (off_t)(to - at)) < 0)
@@ -267,22 +267,23 @@ static int on_hole(struct data_receiver *r)
 
 static int need(struct data_receiver *r, uint64_t from, uint64_t to)
 {
-	const struct record *h = &r->record;
+	const struct stream_record *h = &r->record;
 
 	to = to < h->b ? to : h->b;
-	return reply(r->stream, (struct record){RECORD_NEED, h->dir, sizeof(r->tag), h->a + from, to - from},
+	return reply(r->stream,
+		     (struct stream_record){RECORD_NEED, h->dir, sizeof(r->tag), h->a + from, to - from},
 		     &r->tag);
 }
 
 static int on_sums(struct data_receiver *r)
 {
-	const struct record *h = &r->record;
+	const struct stream_record *h = &r->record;
 	struct data_sum own[CHUNK_BLOCKS];
 	int n, err = 0;
 
 	if (!is_within_file(r, h->b) || h->b > RECORD_CHUNK)
 		return -EBADMSG;
-	n = file_sums(&r->summer, r->file, h->a, h->b, own);
+	n = file_compute_checksums(&r->summer, r->file, h->a, h->b, own);
 	if (n < 0 || h->len != (size_t)n * sizeof(*own))
 		return n < 0 ? n : -EBADMSG;
 	for (size_t first = 0, i = 0; !err && i <= (size_t)n; i++) {
@@ -333,7 +334,7 @@ static int on_verify(struct data_receiver *r)
 
 static int reply_done(struct data_receiver *r)
 {
-	return reply(r->stream, (struct record){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
+	return reply(r->stream, (struct stream_record){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
 }
 
 static int on_hello(struct data_receiver *r)
@@ -345,7 +346,7 @@ static int on_hello(struct data_receiver *r)
 	memcpy(r->summer.key, r->payload, sizeof(r->summer.key));
 	for (uint16_t i = 0; !err && i < r->n; i++)
 		if (r->targets[i].old >= 0)
-			err = reply(r->stream, (struct record){.type = RECORD_OLD, .dir = i}, NULL);
+			err = reply(r->stream, (struct stream_record){.type = RECORD_OLD, .dir = i}, NULL);
 	return err ?: reply_done(r);
 }
 
@@ -395,7 +396,7 @@ static int apply(struct data_receiver *r)
 
 static int read_record(struct data_receiver *r, FILE *in)
 {
-	struct record h;
+	struct stream_record h;
 
 	if (fread(&h, sizeof(h), 1, in) != 1)
 		return -ECONNRESET;
@@ -424,17 +425,17 @@ static void describe(const struct data_receiver *r, int err, char error[CKPT_ERR
 }
 
 /* Closing a stream with unread data would discard the message. */
-void data_refuse(int stream, const char *error)
+void data_refuse_stream(int stream, const char *error)
 {
 	char unread[4096];
 
-	reply(stream, (struct record){.type = RECORD_ERROR, .len = (uint32_t)strlen(error)}, error);
+	reply(stream, (struct stream_record){.type = RECORD_ERROR, .len = (uint32_t)strlen(error)}, error);
 	while (read(stream, unread, sizeof(unread)) > 0)
 		;
 }
 
-int data_receive(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
-		 char error[CKPT_ERROR_MAX])
+int data_receive_stream(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
+			char error[CKPT_ERROR_MAX])
 {
 	_free_ struct data_receiver *r = must(calloc(1, sizeof(*r)));
 	_fclose_ FILE *in = must(fdopen(stream, "r"));
@@ -452,7 +453,7 @@ int data_receive(const struct data_target *targets, unsigned int n, int stream, 
 	close_fd(&r->file);
 	if (err) {
 		describe(r, err, error);
-		data_refuse(stream, error);
+		data_refuse_stream(stream, error);
 	}
 	return err;
 }

@@ -15,7 +15,7 @@
 #define REPORT_MS   250
 #define LAST_SWEEPS 6 /* a frozen directory needs two: one to compare, and one to send the differences */
 
-int send_fail(struct dir *d, const char *path, int err)
+int sender_record_failure(struct sent_directory *d, const char *path, int err)
 {
 	struct data_sender *s = d->sender;
 
@@ -48,7 +48,7 @@ struct data_stats data_sender_stats(const struct data_sender *s)
 	return stats;
 }
 
-void data_sender_collect(struct data_sender *s)
+void data_sender_collect_changes(struct data_sender *s)
 {
 	changes_collect(s);
 	s->collected_ms = monotonic_ms();
@@ -56,17 +56,17 @@ void data_sender_collect(struct data_sender *s)
 
 void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience)
 {
-	data_sender_collect(s);
+	data_sender_collect_changes(s);
 	aio_writes_release(s, patience);
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
-void send_tick(struct data_sender *s)
+void sender_report_progress(struct data_sender *s)
 {
 	const int64_t now = monotonic_ms();
 
 	if (s->pass < DATA_PASS_FROZEN && now - s->collected_ms >= DATA_COLLECT_MS)
-		data_sender_collect(s);
+		data_sender_collect_changes(s);
 	if (now - s->reported_ms >= REPORT_MS) {
 		const struct data_stats stats = data_sender_stats(s);
 
@@ -94,7 +94,7 @@ static bool has_untracked(const struct data_sender *s)
 	return false;
 }
 
-static bool takes_part(const struct dir *d)
+static bool takes_part(const struct sent_directory *d)
 {
 	switch (d->sender->pass) {
 	case DATA_PASS_ROUND:
@@ -107,18 +107,18 @@ static bool takes_part(const struct dir *d)
 	}
 }
 
-static void begin_walk(struct dir *d)
+static void begin_walk(struct sent_directory *d)
 {
 	mappings_find(d->sender, false);
 	d->walking = true;
 	d->missed = false;
 	index_for_all(l, &d->tree.by_handle) {
-		if (link_owner(l, struct node, by_handle)->type == S_IFDIR)
-			tree_change_all(&d->tree, link_owner(l, struct node, by_handle));
+		if (link_owner(l, struct tree_node, by_handle)->type == S_IFDIR)
+			tree_mark_all_changed(&d->tree, link_owner(l, struct tree_node, by_handle));
 	}
 }
 
-static int check_not_replaced(struct dir *d)
+static int check_not_replaced(struct sent_directory *d)
 {
 	_close_ int fd = safe_path_open(d->name, false);
 	struct stat now, then;
@@ -131,7 +131,7 @@ static int check_not_replaced(struct dir *d)
 	return -ESTALE;
 }
 
-static int plan(struct dir *d)
+static int plan(struct sent_directory *d)
 {
 	const enum data_pass pass = d->sender->pass;
 
@@ -146,9 +146,9 @@ static int plan(struct dir *d)
 
 /* ---- running a pass ---- */
 
-static uint64_t suspected_bytes(const struct dir *d)
+static uint64_t suspected_bytes(const struct sent_directory *d)
 {
-	const struct node *n;
+	const struct tree_node *n;
 	uint64_t bytes = 0;
 
 	TAILQ_FOREACH(n, &d->tree.queue[QUEUE_CONTENT], queue[QUEUE_CONTENT]) {
@@ -159,7 +159,7 @@ static uint64_t suspected_bytes(const struct dir *d)
 
 static int commit(struct data_sender *s, bool durably)
 {
-	return wire_call(s, (struct record){.type = RECORD_COMMIT, .a = durably}, NULL);
+	return wire_request_reply(s, (struct stream_record){.type = RECORD_COMMIT, .a = durably}, NULL);
 }
 
 /* Sends what is queued. Afterwards the blocks that the receiver has asked for are queued. */
@@ -171,17 +171,17 @@ static int sweep(struct data_sender *s, uint64_t *compared)
 	for_each_dir(d, s) {
 		if (err || !takes_part(d))
 			continue;
-		err = names_send(d);
+		err = sender_send_names(d);
 		/* A directory that was renamed during the walk is still unread. */
 		d->missed |= d->walking && !TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]);
 		d->walking = false;
 		*compared += suspected_bytes(d);
-		err = err ?: content_send(d);
+		err = err ?: sender_send_file_content(d);
 	}
 	return err ?: s->unconfirmed ? commit(s, false) : 0;
 }
 
-static struct dir *find_unfinished(struct data_sender *s)
+static struct sent_directory *find_unfinished(struct data_sender *s)
 {
 	for_each_dir(d, s) {
 		if (!TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]) || !TAILQ_EMPTY(&d->tree.queue[QUEUE_CONTENT]))
@@ -194,7 +194,7 @@ static struct dir *find_unfinished(struct data_sender *s)
 static int finish_queues(struct data_sender *s)
 {
 	uint64_t compared = 0;
-	struct dir *d;
+	struct sent_directory *d;
 	int err = 0;
 
 	for (int i = 0; !err && (d = find_unfinished(s)); i++) {
@@ -221,7 +221,7 @@ static int run_pass(struct data_sender *s)
 		postpone_if_watched(s);
 		mappings_find(s, has_untracked(s));
 	}
-	data_sender_collect(s);
+	data_sender_collect_changes(s);
 	for_each_dir(d, s)
 		err = err ?: takes_part(d) ? plan(d) : 0;
 	err = err ?: sweep(s, &compared);
@@ -232,14 +232,14 @@ static int run_pass(struct data_sender *s)
 	if (err || s->pass != DATA_PASS_ROUND)
 		return err;
 	err = commit(s, true);
-	data_sender_collect(s);
+	data_sender_collect_changes(s);
 	for_each_dir(d, s) /* the tracking of mapped files may have ended during this pass */
 		mapped += mappings_suspected_bytes(d);
 	s->compared = compared > mapped ? compared : mapped;
 	return err;
 }
 
-int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
+int data_sender_send_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
 {
 	s->pass = pass;
 	s->began_ns = clock_read_ns(CLOCK_REALTIME);
@@ -252,33 +252,34 @@ int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR
 	int err = 0;
 
 	for_each_dir(d, s)
-		err = err ?: verify ? verify_send(d) : 0;
-	return result(s, err ?: wire_call(s, (struct record){.type = RECORD_END}, NULL), error);
+		err = err ?: verify ? sender_send_verification(d) : 0;
+	return result(s, err ?: wire_request_reply(s, (struct stream_record){.type = RECORD_END}, NULL),
+		      error);
 }
 
 /* ---- lifetime ---- */
 
-static int open_dir(struct dir *d)
+static int open_dir(struct sent_directory *d)
 {
 	struct statfs fs;
 	struct statx sx;
 
 	d->fd = safe_path_open(d->name, false);
 	if (d->fd < 0 || fstatfs(d->fd, &fs) < 0 || statx(d->fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &sx) < 0)
-		return send_fail(d, RECORD_COPY, d->fd < 0 ? d->fd : -errno);
+		return sender_record_failure(d, RECORD_COPY, d->fd < 0 ? d->fd : -errno);
 	d->fs_type = fs.f_type;
 	d->device = procfs_mount_device(0, sx.stx_mnt_id);
 	return 0;
 }
 
-static int make_tree(struct dir *d)
+static int make_tree(struct sent_directory *d)
 {
-	struct identity id;
+	struct file_identity id;
 	struct stat st;
-	const int err = names_identify(d, d->fd, &id, &st);
+	const int err = sender_identify_name(d, d->fd, &id, &st);
 
 	if (err)
-		return send_fail(d, RECORD_COPY, err);
+		return sender_record_failure(d, RECORD_COPY, err);
 	tree_init(&d->tree, &id);
 	return 0;
 }
@@ -291,15 +292,16 @@ static int begin(struct data_sender *s)
 		err = err ?: open_dir(d);
 	if (err)
 		return err;
-	changes_begin(s);
+	changes_begin_tracking(s);
 	for_each_dir(d, s)
 		err = err ?: make_tree(d);
 	arc4random_buf(s->summer.key, sizeof(s->summer.key));
 	return err
-		       ?: wire_call(s,
-				    (struct record){
-					    .type = RECORD_HELLO, .len = sizeof(s->summer.key), .a = s->n},
-				    s->summer.key);
+		       ?: wire_request_reply(s,
+					     (struct stream_record){.type = RECORD_HELLO,
+								    .len = sizeof(s->summer.key),
+								    .a = s->n},
+					     s->summer.key);
 }
 
 struct data_sender *data_sender_new(const struct data_source *source, int stream, char error[CKPT_ERROR_MAX])
@@ -313,7 +315,7 @@ struct data_sender *data_sender_new(const struct data_source *source, int stream
 		s->n++;
 	s->dirs = must(calloc(s->n + 1U, sizeof(*s->dirs)));
 	for (uint16_t i = 0; i < s->n; i++)
-		s->dirs[i] = (struct dir){
+		s->dirs[i] = (struct sent_directory){
 			.sender = s, .number = i, .name = source->dirs[i], .fd = -1, .notify = -1};
 	if (result(s, begin(s), error) == 0)
 		return s;
@@ -323,7 +325,7 @@ struct data_sender *data_sender_new(const struct data_source *source, int stream
 
 void data_sender_free(struct data_sender *s)
 {
-	changes_end(s);
+	changes_end_tracking(s);
 	for_each_dir(d, s) {
 		tree_free(&d->tree);
 		close_fd(&d->fd);

@@ -22,14 +22,14 @@
 
 #define WIRE_BUFFER (RECORD_PAYLOAD_MAX + RECORD_CHUNK)
 
-struct dir {
+struct sent_directory {
 	struct data_sender *sender;
 	uint16_t number;
 	const char *name;
 	int fd;
 	long fs_type;
 	unsigned int device; /* of the file system, which on Btrfs and overlays is not what stat() reports */
-	struct tree tree;
+	struct file_tree tree;
 	uint32_t serial; /* numbers the readings of directories and the names in RECORD_SPARE */
 	bool has_old;	 /* see RECORD_OLD */
 	bool postponed;	 /* it may be read only after CRIU's dump */
@@ -56,7 +56,7 @@ struct aio_writes {
 
 struct data_sender {
 	struct data_source source;
-	struct dir *dirs;
+	struct sent_directory *dirs;
 	uint16_t n;
 	enum data_pass pass;
 	char error[CKPT_ERROR_MAX]; /* the first error */
@@ -65,10 +65,10 @@ struct data_sender {
 	uint64_t in_progress;	   /* the expected bytes of the current file that are still to be read */
 	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */
 	uint64_t summed, examined; /* see struct data_stats */
-	struct summer summer;
+	struct checksum_state summer;
 	/* changes.c */
 	struct write_tracer *tracer;
-	struct index mappings;
+	struct tree_index mappings;
 	struct aio_writes aio;
 	/* wire.c */
 	int stream;
@@ -81,48 +81,50 @@ struct data_sender {
 	char in[1 << 16], out[WIRE_BUFFER];
 };
 
-#define for_each_dir(d, s) for (struct dir *d = (s)->dirs; d < (s)->dirs + (s)->n; d++)
+#define for_each_dir(d, s) for (struct sent_directory *d = (s)->dirs; d < (s)->dirs + (s)->n; d++)
 
 /* ---- send.c ---- */
 
 /* Call often during a pass. Collects changes and reports progress when that is due. */
-void send_tick(struct data_sender *s);
+void sender_report_progress(struct data_sender *s);
 /* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
-int send_fail(struct dir *d, const char *path, int err);
+int sender_record_failure(struct sent_directory *d, const char *path, int err);
 
 /* ---- names.c ---- */
 
 /* `fd` may have O_PATH. */
-int names_identify(const struct dir *d, int fd, struct identity *id, struct stat *st);
+int sender_identify_name(const struct sent_directory *d, int fd, struct file_identity *id, struct stat *st);
 /*
  * Opens the original of a node with O_PATH. Returns -ESTALE if it has none of the names that the tree knows. The
  * report of that change is then still to come.
  */
-int names_open(struct dir *d, const struct node *n, char path[PATH_MAX], struct stat *st);
+int sender_open_node(struct sent_directory *d, const struct tree_node *n, char path[PATH_MAX],
+		     struct stat *st);
 /* Handles the directories that are in QUEUE_NAMES. Those that cannot be opened stay there. */
-int names_send(struct dir *d);
+int sender_send_names(struct sent_directory *d);
 
 /* ---- content.c ---- */
 
 /* The same for QUEUE_CONTENT. */
-int content_send(struct dir *d);
+int sender_send_file_content(struct sent_directory *d);
 
 /* ---- changes.c ---- */
 
-void changes_begin(struct data_sender *s);
-void changes_end(struct data_sender *s);
+void changes_begin_tracking(struct data_sender *s);
+void changes_end_tracking(struct data_sender *s);
 /* Call for each new node, before reading it. */
-void changes_watch(struct dir *d, int fd, mode_t type);
+void changes_watch_file(struct sent_directory *d, int fd, mode_t type);
 void changes_collect(struct data_sender *s);
 void changes_apply_write(struct data_sender *s, const struct file_write *w);
 /* Queues all regular files for a comparison. */
-void changes_suspect_all(struct data_sender *s);
+void changes_mark_all_suspect(struct data_sender *s);
 /* Call with a file's present size, before its pending changes are taken. */
-void changes_check_size(struct dir *d, struct node *n, uint64_t size);
+void changes_check_size(struct sent_directory *d, struct tree_node *n, uint64_t size);
 /* Returns true if a walk that finds this state must compare the file. */
-bool changes_may_differ(const struct dir *d, const struct node *n, const struct stat *st);
+bool changes_file_may_differ(const struct sent_directory *d, const struct tree_node *n,
+			     const struct stat *st);
 /* Records the state of a node before all of it is read. A walk trusts a node that is still in that state. */
-void changes_note(const struct dir *d, struct node *n, const struct stat *st);
+void changes_record_node_state(const struct sent_directory *d, struct tree_node *n, const struct stat *st);
 
 /* ---- mappings.c ---- */
 
@@ -139,12 +141,12 @@ void mappings_assume_writable(struct data_sender *s);
 /* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
 void mappings_find(struct data_sender *s, bool of_others);
 /* Queues the files that can change without a report. */
-void mappings_suspect_files(struct dir *d);
+void mappings_suspect_files(struct sent_directory *d);
 /* Returns their size. */
-uint64_t mappings_suspected_bytes(struct dir *d);
+uint64_t mappings_suspected_bytes(struct sent_directory *d);
 /* Call before a file's pending changes are taken, and the second one between that and reading them. */
-void mappings_begin_tracking(struct dir *d, struct node *n, int fd);
-void mappings_write_back(struct dir *d, struct node *n, int fd, bool may_be_much);
+void mappings_begin_tracking(struct sent_directory *d, struct tree_node *n, int fd);
+void mappings_write_back(struct sent_directory *d, struct tree_node *n, int fd, bool may_be_much);
 /* Call after reports were lost. */
 void mappings_forget_tracking(struct data_sender *s);
 void mappings_free(struct data_sender *s);
@@ -159,15 +161,15 @@ void aio_writes_free(struct data_sender *s);
 /* ---- wire.c ---- */
 
 /* Returns RECORD_PAYLOAD_MAX bytes for the payload of the next record, or NULL after an error. */
-char *wire_space(struct data_sender *s);
+char *wire_reserve_space(struct data_sender *s);
 /* Completes the record whose payload is in that space. */
-void wire_add(struct data_sender *s, struct record head);
-int wire_put(struct data_sender *s, struct record head, const void *payload);
+void wire_append_bytes(struct data_sender *s, struct stream_record head);
+int wire_put_record(struct data_sender *s, struct stream_record head, const void *payload);
 /* Sends a record that the receiver confirms, and waits for that. */
-int wire_call(struct data_sender *s, struct record head, const void *payload);
+int wire_request_reply(struct data_sender *s, struct stream_record head, const void *payload);
 
 /* ---- verify.c ---- */
 
-int verify_send(struct dir *d);
+int sender_send_verification(struct sent_directory *d);
 
 #endif

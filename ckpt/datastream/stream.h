@@ -28,7 +28,7 @@ enum data_tracking {
 	DATA_TRACKS_MAPPINGS, /* the writes through such mappings are tracked too */
 };
 
-enum data_tracking data_tracking_of(const char *dir, long fs_type);
+enum data_tracking data_tracking_method(const char *dir, long fs_type);
 
 struct data_stats {
 	uint64_t sent;		   /* bytes on the stream so far */
@@ -62,10 +62,10 @@ struct data_sender *data_sender_new(const struct data_source *source, int stream
 void data_sender_free(struct data_sender *s);
 /* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
 #define DATA_COLLECT_MS 10
-void data_sender_collect(struct data_sender *s);
+void data_sender_collect_changes(struct data_sender *s);
 /* Call before a round, so that it includes the AIO writes so far even if the program always has some in flight. */
 void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience);
-int data_sender_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
+int data_sender_send_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
 /* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
 int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
 struct data_stats data_sender_stats(const struct data_sender *s);
@@ -81,9 +81,9 @@ struct data_target {
 };
 
 /* Applies the records of `stream`, and closes it. `complete` is called before the sender learns of success. */
-int data_receive(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
-		 char error[CKPT_ERROR_MAX]);
+int data_receive_stream(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
+			char error[CKPT_ERROR_MAX]);
 /* Sends the message to the sender instead, and waits until the sender has closed the stream. */
-void data_refuse(int stream, const char *error);
+void data_refuse_stream(int stream, const char *error);
 
 #endif

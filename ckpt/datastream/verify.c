@@ -8,17 +8,17 @@
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 
-static int verify_entry(struct dir *d, int fd, char path[PATH_MAX]);
+static int verify_entry(struct sent_directory *d, int fd, char path[PATH_MAX]);
 
 static void tick(void *sender)
 {
 	struct data_sender *s = sender;
 
 	s->summed += RECORD_CHUNK;
-	send_tick(s);
+	sender_report_progress(s);
 }
 
-static int verify_children(struct dir *d, int path_fd, char path[PATH_MAX])
+static int verify_children(struct sent_directory *d, int path_fd, char path[PATH_MAX])
 {
 	const int fd = file_reopen(path_fd, O_RDONLY | O_DIRECTORY);
 	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
@@ -39,7 +39,7 @@ static int verify_children(struct dir *d, int path_fd, char path[PATH_MAX])
 	return err;
 }
 
-static int verify_entry(struct dir *d, int fd, char path[PATH_MAX])
+static int verify_entry(struct sent_directory *d, int fd, char path[PATH_MAX])
 {
 	struct data_sender *s = d->sender;
 	struct data_digest digest;
@@ -49,20 +49,20 @@ static int verify_entry(struct dir *d, int fd, char path[PATH_MAX])
 
 	if (err || S_ISSOCK(digest.mode))
 		return err;
-	payload = wire_space(s);
+	payload = wire_reserve_space(s);
 	if (!payload)
 		return -ECONNRESET;
 	memcpy(mempcpy(payload, &digest, sizeof(digest)), path, len);
-	wire_add(s, (struct record){.type = RECORD_VERIFY,
-				    .dir = d->number,
-				    .len = (uint32_t)(sizeof(digest) + len)});
+	wire_append_bytes(s, (struct stream_record){.type = RECORD_VERIFY,
+						    .dir = d->number,
+						    .len = (uint32_t)(sizeof(digest) + len)});
 	return S_ISDIR(digest.mode) ? verify_children(d, fd, path) : 0;
 }
 
-int verify_send(struct dir *d)
+int sender_send_verification(struct sent_directory *d)
 {
 	char path[PATH_MAX] = RECORD_COPY;
 	const int err = verify_entry(d, d->fd, path);
 
-	return err ? send_fail(d, path, err) : 0;
+	return err ? sender_record_failure(d, path, err) : 0;
 }

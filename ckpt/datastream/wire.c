@@ -15,18 +15,19 @@ static int broken(struct data_sender *s, const char *how)
 	return -ECONNRESET;
 }
 
-static void on_need(struct dir *d, const struct record *h, const char *payload)
+static void on_need(struct sent_directory *d, const struct stream_record *h, const char *payload)
 {
 	uint64_t tag;
 
 	memcpy(&tag, payload, sizeof(tag));
 	index_for_each(l, &d->tree.by_handle, tag) {
-		tree_change_range(&d->tree, link_owner(l, struct node, by_handle), h->a, h->a + h->b);
+		tree_mark_range_changed(&d->tree, link_owner(l, struct tree_node, by_handle), h->a,
+					h->a + h->b);
 	}
 	d->sender->needed = true;
 }
 
-static int on_reply(struct data_sender *s, const struct record *h, const char *payload)
+static int on_reply(struct data_sender *s, const struct stream_record *h, const char *payload)
 {
 	if (h->type == RECORD_DONE && s->awaited) {
 		s->awaited--;
@@ -46,7 +47,7 @@ static int on_reply(struct data_sender *s, const struct record *h, const char *p
 static int read_replies(struct data_sender *s)
 {
 	const ssize_t n = recv(s->stream, s->in + s->in_len, sizeof(s->in) - s->in_len, MSG_DONTWAIT);
-	struct record h;
+	struct stream_record h;
 	size_t at = 0;
 	int err = 0;
 
@@ -85,42 +86,42 @@ static int flush(struct data_sender *s)
 			err = read_replies(s) ?: broken(s, "was interrupted");
 		done += n > 0 ? (size_t)n : 0;
 		s->sent += n > 0 ? (size_t)n : 0;
-		send_tick(s);
+		sender_report_progress(s);
 	}
 	s->out_len = 0;
 	return err;
 }
 
 /* Checksums are small, but the receiver should compute its own at the same time as the sender. */
-char *wire_space(struct data_sender *s)
+char *wire_reserve_space(struct data_sender *s)
 {
 	if (s->out_len >= RECORD_CHUNK / 16 && flush(s) < 0)
 		return NULL;
-	return s->out + s->out_len + sizeof(struct record);
+	return s->out + s->out_len + sizeof(struct stream_record);
 }
 
-void wire_add(struct data_sender *s, struct record head)
+void wire_append_bytes(struct data_sender *s, struct stream_record head)
 {
 	memcpy(s->out + s->out_len, &head, sizeof(head));
 	s->out_len += sizeof(head) + head.len;
 	s->unconfirmed = true;
 }
 
-int wire_put(struct data_sender *s, struct record head, const void *payload)
+int wire_put_record(struct data_sender *s, struct stream_record head, const void *payload)
 {
-	char *space = wire_space(s);
+	char *space = wire_reserve_space(s);
 
 	if (!space)
 		return -ECONNRESET;
 	if (head.len)
 		memcpy(space, payload, head.len);
-	wire_add(s, head);
+	wire_append_bytes(s, head);
 	return 0;
 }
 
-int wire_call(struct data_sender *s, struct record head, const void *payload)
+int wire_request_reply(struct data_sender *s, struct stream_record head, const void *payload)
 {
-	const int err = wire_put(s, head, payload);
+	const int err = wire_put_record(s, head, payload);
 
 	s->awaited++;
 	s->unconfirmed = false;

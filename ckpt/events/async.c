@@ -17,24 +17,24 @@
 #define PIPE_FLAGS     3
 #define TERMINAL_FLAGS 3
 
-enum entry_field async_strip(struct rpc_reader entry, FILE *out)
+enum entry_field fasync_strip_flag(struct rpc_reader entry, FILE *out)
 {
-	enum entry_field type = criu_field(entry, ENTRY_TERMINAL).number ? ENTRY_TERMINAL : ENTRY_FILE;
+	enum entry_field type = criu_read_field(entry, ENTRY_TERMINAL).number ? ENTRY_TERMINAL : ENTRY_FILE;
 	unsigned int field = type == ENTRY_TERMINAL ? TERMINAL_FLAGS : FILE_FLAGS;
-	struct rpc_reader file = criu_field(entry, type).bytes;
-	uint64_t flags = criu_field(file, field).value;
+	struct rpc_reader file = criu_read_field(entry, type).bytes;
+	uint64_t flags = criu_read_field(file, field).value;
 
-	if (!(flags & O_ASYNC) || (type == ENTRY_FILE && !S_ISFIFO(criu_field(file, FILE_MODE).value)))
+	if (!(flags & O_ASYNC) || (type == ENTRY_FILE && !S_ISFIFO(criu_read_field(file, FILE_MODE).value)))
 		return ENTRY_NONE;
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
 	criu_put_int(out, field, flags & ~(uint64_t)O_ASYNC);
 	return type;
 }
 
-bool async_is_set(struct rpc_reader entry)
+bool fasync_is_set(struct rpc_reader entry)
 {
-	return criu_field(criu_field(entry, ENTRY_PIPE).bytes, PIPE_FLAGS).value & O_ASYNC ||
-	       criu_field(criu_field(entry, ENTRY_INOTIFY).bytes, INOTIFY_FLAGS).value & O_ASYNC;
+	return criu_read_field(criu_read_field(entry, ENTRY_PIPE).bytes, PIPE_FLAGS).value & O_ASYNC ||
+	       criu_read_field(criu_read_field(entry, ENTRY_INOTIFY).bytes, INOTIFY_FLAGS).value & O_ASYNC;
 }
 
 static int register_again(int fd)
@@ -46,7 +46,7 @@ static int register_again(int fd)
 }
 
 /* Our own descriptor with the program's number, if there is one, is set aside for a moment. */
-int async_enable(int fd, int number)
+int fasync_enable(int fd, int number)
 {
 	int own_flags = fcntl(number, F_GETFD), err;
 	_close_ int own = own_flags < 0 ? -1 : fcntl(number, F_DUPFD_CLOEXEC, 0);

@@ -71,7 +71,7 @@ static void remember(const struct blocked_call *call)
 	tsearch(n, &noted, by_thread);
 }
 
-void blocked_call_note(pid_t tid)
+void blocked_call_record(pid_t tid)
 {
 	struct user_regs_struct regs;
 	struct blocked_call call;
@@ -153,8 +153,8 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
 	if (trace(PTRACE_GETSIGMASK, tid, sizeof(mask), &mask) < 0)
 		return false;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(all), &all);
-	done = registers_set(tid, regs) == 0 && remote_step(tid, &stop_owed) == 0 &&
-	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && remote_step(tid, &stop_owed) == 0 &&
+	done = registers_set(tid, regs) == 0 && remote_run_to_syscall(tid, &stop_owed) == 0 &&
+	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && remote_run_to_syscall(tid, &stop_owed) == 0 &&
 	       registers_get(tid, regs) == 0;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(mask), &mask);
 	if (stop_owed)
@@ -188,7 +188,7 @@ static long long make_restart_block(const struct blocked_call *call, int64_t ns,
 /* Sets the registers to those with which the program started the call. */
 static void rewind_call(const struct blocked_call *call, struct user_regs_struct *regs)
 {
-	registers_leave_call(regs);
+	registers_exit_syscall(regs);
 	REG_IP(regs) = call->ip - SYSCALL_BYTES;
 	REG_NUMBER(regs) = (unsigned long long)call->number;
 #ifdef __aarch64__
@@ -253,13 +253,13 @@ void blocked_call_resume(pid_t tid)
 	struct user_regs_struct regs;
 	const struct noted *n;
 
-	vectors_restore(tid);
+	vector_registers_restore(tid);
 	load_saved_calls();
 	if (registers_get(tid, &regs) < 0)
 		return;
 	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
 	if (!lookup(tid) && (long long)REG_RESULT(&regs) == -EINTR)
-		blocked_call_note(tid);
+		blocked_call_record(tid);
 	n = lookup(tid);
 	if (n)
 		resume(n, regs);

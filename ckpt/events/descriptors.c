@@ -34,7 +34,7 @@ enum eventfd_field { EVENTFD_FLAGS = 2, EVENTFD_COUNTER = 4 };
 
 static struct rpc_reader part(struct rpc_reader entry, enum entry_field kind)
 {
-	return criu_field(entry, kind).bytes;
+	return criu_read_field(entry, kind).bytes;
 }
 
 /*
@@ -52,14 +52,14 @@ static json_t *saved_id(json_t *saved, uint64_t id, json_t *fresh)
 
 static json_t *saved_file(json_t *saved, struct rpc_reader entry, json_t *fresh)
 {
-	return saved_id(saved, criu_field(entry, ENTRY_ID).value, fresh);
+	return saved_id(saved, criu_read_field(entry, ENTRY_ID).value, fresh);
 }
 
 /* ---- timerfd ---- */
 
 static int64_t timer_ns(struct rpc_reader timer, enum timer_field s, enum timer_field ns)
 {
-	return (int64_t)(criu_field(timer, s).value * NS_PER_S + criu_field(timer, ns).value);
+	return (int64_t)(criu_read_field(timer, s).value * NS_PER_S + criu_read_field(timer, ns).value);
 }
 
 static struct timespec timespec_of(int64_t ns)
@@ -70,11 +70,11 @@ static struct timespec timespec_of(int64_t ns)
 /* Returns true for an armed timer whose deadline is a time of day. The freeze must not postpone it. */
 static bool follows_wall_clock(struct rpc_reader timer)
 {
-	uint64_t clock = criu_field(timer, TIMER_CLOCK).value;
+	uint64_t clock = criu_read_field(timer, TIMER_CLOCK).value;
 
 	return (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_ALARM) &&
-	       criu_field(timer, TIMER_SET_FLAGS).value & TFD_TIMER_ABSTIME &&
-	       timer_ns(timer, TIMER_S, TIMER_NS) > 0 && criu_field(timer, TIMER_S).value < UINT32_MAX;
+	       criu_read_field(timer, TIMER_SET_FLAGS).value & TFD_TIMER_ABSTIME &&
+	       timer_ns(timer, TIMER_S, TIMER_NS) > 0 && criu_read_field(timer, TIMER_S).value < UINT32_MAX;
 }
 
 static int save_deadline(json_t *saved, struct rpc_reader entry, int fd)
@@ -98,9 +98,9 @@ static int load_deadline(struct rpc_reader timer, int fd, int64_t deadline)
 	const struct itimerspec value = {.it_value = timespec_of(deadline),
 					 .it_interval =
 						 timespec_of(timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS))};
-	uint64_t ticks = criu_field(timer, TIMER_TICKS).value;
+	uint64_t ticks = criu_read_field(timer, TIMER_TICKS).value;
 
-	if (timerfd_settime(fd, (int)criu_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
+	if (timerfd_settime(fd, (int)criu_read_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
 		return -errno;
 	return ticks && ioctl(fd, TFD_IOC_SET_TICKS, &ticks) < 0 ? -errno : 0;
 }
@@ -112,8 +112,8 @@ static int load_deadline(struct rpc_reader timer, int fd, int64_t deadline)
 static bool patch_timer(json_t *saved, struct rpc_reader entry, FILE *out)
 {
 	struct rpc_reader timer = part(entry, ENTRY_TIMER);
-	bool absolute = criu_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
-	bool expired = criu_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
+	bool absolute = criu_read_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
+	bool expired = criu_read_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
 		       timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS);
 
 	fwrite(timer.at, 1, (size_t)(timer.end - timer.at), out);
@@ -137,7 +137,7 @@ static enum entry_field mark_semaphore(void *saved, struct rpc_reader entry, FIL
 	if (!counter.at || !saved_file(saved, entry, NULL))
 		return ENTRY_NONE;
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
-	criu_put_int(out, EVENTFD_FLAGS, criu_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
+	criu_put_int(out, EVENTFD_FLAGS, criu_read_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
 	return ENTRY_EVENTFD;
 }
 
@@ -145,8 +145,8 @@ static enum entry_field mark_semaphore(void *saved, struct rpc_reader entry, FIL
 static bool patch_eventfd(json_t *saved, struct rpc_reader entry, FILE *out)
 {
 	struct rpc_reader counter = part(entry, ENTRY_EVENTFD);
-	uint64_t flags = criu_field(counter, EVENTFD_FLAGS).value,
-		 count = criu_field(counter, EVENTFD_COUNTER).value;
+	uint64_t flags = criu_read_field(counter, EVENTFD_FLAGS).value,
+		 count = criu_read_field(counter, EVENTFD_COUNTER).value;
 
 	if (!(flags & O_DIRECT) && count < EVENTFD_SEMAPHORE_MARK)
 		return false;
@@ -175,7 +175,7 @@ static int save_one(void *saved, struct rpc_reader entry, const struct ckpt_fd *
 		saved_file(saved, entry, epoll_received_edges(part(entry, ENTRY_EPOLL), f->pid, fd));
 	else if (part(entry, ENTRY_INOTIFY).at && ioctl(fd, FIONREAD, &unread) == 0 && unread)
 		saved_file(saved, entry, json_pack("{si}", "unread", unread));
-	else if (fds_info(&(struct ckpt_fd){.pid = getpid(), .fd = fd}, "eventfd-semaphore: %u") > 0)
+	else if (fds_read_fdinfo(&(struct ckpt_fd){.pid = getpid(), .fd = fd}, "eventfd-semaphore: %u") > 0)
 		saved_file(saved, entry, json_pack("{sb}", "semaphore", true));
 	return 0;
 }
@@ -198,7 +198,7 @@ static enum entry_field patch_one(void *saved, struct rpc_reader entry, FILE *ou
 	if (part(entry, ENTRY_EPOLL).at &&
 	    epoll_patch(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
 		return ENTRY_EPOLL;
-	stripped = async_strip(entry, out);
+	stripped = fasync_strip_flag(entry, out);
 	if (stripped)
 		saved_file(saved, entry, json_pack("{sb}", "async", true));
 	return stripped;
@@ -218,9 +218,10 @@ struct loading {
 static bool is_async(json_t *saved, struct rpc_reader entry)
 {
 	struct rpc_reader fifo = part(entry, ENTRY_FIFO);
-	uint64_t id = fifo.at ? criu_field(fifo, FIFO_FILE).value : criu_field(entry, ENTRY_ID).value;
+	uint64_t id = fifo.at ? criu_read_field(fifo, FIFO_FILE).value
+			      : criu_read_field(entry, ENTRY_ID).value;
 
-	return async_is_set(entry) || json_object_get(saved_id(saved, id, NULL), "async");
+	return fasync_is_set(entry) || json_object_get(saved_id(saved, id, NULL), "async");
 }
 
 static bool needs_loading(void *arg, struct rpc_reader entry)
@@ -235,14 +236,14 @@ static int load_one(void *arg, struct rpc_reader entry, const struct ckpt_fd *f,
 {
 	const struct loading *l = arg;
 	json_t *file = saved_file(l->saved, entry, NULL);
-	int err = is_async(l->saved, entry) ? async_enable(fd, f->fd) : 0;
+	int err = is_async(l->saved, entry) ? fasync_enable(fd, f->fd) : 0;
 
 	if (err || !file)
 		return err;
 	if (part(entry, ENTRY_TIMER).at)
 		return load_deadline(part(entry, ENTRY_TIMER), fd, field_int(file, "deadline"));
 	if (part(entry, ENTRY_INOTIFY).at)
-		return inotify_overflow(fd, l->dir);
+		return inotify_queue_overflow_event(fd, l->dir);
 	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)field_int(file, "count")) < 0
 		       ? -errno
 		       : 0;

@@ -27,7 +27,7 @@ enum target_field { TARGET_FD = 2, TARGET_EVENTS = 3 };
 
 static uint32_t events_of(const struct rpc_field *f)
 {
-	return f->number == EPOLL_TARGET ? (uint32_t)criu_field(f->bytes, TARGET_EVENTS).value : 0;
+	return f->number == EPOLL_TARGET ? (uint32_t)criu_read_field(f->bytes, TARGET_EVENTS).value : 0;
 }
 
 static bool is_edge_triggered(const struct rpc_field *f)
@@ -37,7 +37,7 @@ static bool is_edge_triggered(const struct rpc_field *f)
 
 static const char *key_of(const struct rpc_field *f, char key[16])
 {
-	snprintf(key, 16, "%d", (int)criu_field(f->bytes, TARGET_FD).value);
+	snprintf(key, 16, "%d", (int)criu_read_field(f->bytes, TARGET_FD).value);
 	return key;
 }
 
@@ -46,7 +46,7 @@ bool epoll_has_edges(struct rpc_reader epoll)
 	struct rpc_field f;
 	size_t n = 0;
 
-	while (n <= EDGES_MAX && rpc_next(&epoll, &f) > 0)
+	while (n <= EDGES_MAX && rpc_next_field(&epoll, &f) > 0)
 		n += is_edge_triggered(&f);
 	return n > 0 && n <= EDGES_MAX;
 }
@@ -54,8 +54,8 @@ bool epoll_has_edges(struct rpc_reader epoll)
 /* Returns the events that are ready on the entry's file, or 0 for a network socket. */
 static int ready_events(pid_t pid, const struct rpc_field *f)
 {
-	_close_ int fd =
-		fds_get(&(struct ckpt_fd){.pid = pid, .fd = (int)criu_field(f->bytes, TARGET_FD).value});
+	_close_ int fd = fds_duplicate(
+		&(struct ckpt_fd){.pid = pid, .fd = (int)criu_read_field(f->bytes, TARGET_FD).value});
 	struct pollfd p = {.fd = fd, .events = (short)(events_of(f) & EPOLL_READY_MASK)};
 	int domain = AF_UNIX;
 
@@ -71,7 +71,7 @@ json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd)
 	char key[16];
 	int ready;
 
-	while (rpc_next(&epoll, &f) > 0)
+	while (rpc_next_field(&epoll, &f) > 0)
 		if (is_edge_triggered(&f) && (ready = ready_events(pid, &f)))
 			json_object_set_new(edges, key_of(&f, key), json_integer(ready));
 	if (json_object_size(edges) && poll(&instance, 1, 0) == 0)
@@ -109,7 +109,7 @@ static bool copy_group(struct rpc_reader epoll, json_t *edges, enum group group,
 	struct rpc_field f;
 	bool any = false;
 
-	for (const unsigned char *at = epoll.at; rpc_next(&epoll, &f) > 0; at = epoll.at) {
+	for (const unsigned char *at = epoll.at; rpc_next_field(&epoll, &f) > 0; at = epoll.at) {
 		uint32_t ready = received(&f, edges);
 
 		if (group != (ready ? RECEIVED : epoll_has_fired(events_of(&f)) ? FIRED : OTHER))

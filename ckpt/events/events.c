@@ -58,7 +58,7 @@ void ckpt_events_before_round(void)
 
 static void expect_descriptor(void *arg, const struct ckpt_fd *f)
 {
-	pty_data_expect(f);
+	pty_data_prepare_restore(f);
 }
 
 /* Major number 1 has /dev/null and the like; other devices may be terminals. */
@@ -73,7 +73,7 @@ bool ckpt_events_need_fds(const pid_t *pids)
 	_fds_snapshot_ *snapshot = fds_snapshot(pids);
 	bool found = false;
 
-	fds_each(pids, find_special_fd, &found);
+	fds_for_each(pids, find_special_fd, &found);
 	return found;
 }
 
@@ -90,7 +90,7 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 		j->external = json_array();
 	external = j->external;
 	saved = json_object();
-	fds_each(examined, expect_descriptor, NULL);
+	fds_for_each(examined, expect_descriptor, NULL);
 }
 
 static void find_external(void *arg, const struct ckpt_fd *f)
@@ -102,7 +102,7 @@ static void find_external(void *arg, const struct ckpt_fd *f)
 void ckpt_events_frozen(const pid_t *pids)
 {
 	pty_data_take(pids);
-	fds_each(pids, find_external, NULL);
+	fds_for_each(pids, find_external, NULL);
 }
 
 static int save_ipc(void)

@@ -57,7 +57,7 @@ void mqueues_find(const struct ckpt_fd *f, json_t *external)
 		return;
 	open_queues = open_queues ?: json_object();
 	json_object_set_new(open_queues, inode,
-			    json_pack("{sO si}", "key", saved_external_key(f, external), "fd",
+			    json_pack("{sO si}", "key", saved_state_external_key(f, external), "fd",
 				      mqueue_reopen(f->pid, f->fd)));
 }
 
@@ -65,7 +65,7 @@ static int send_all(mqd_t queue, json_t *messages)
 {
 	for (size_t i = 0, len; i < json_array_size(messages); i++) {
 		json_t *message = json_array_get(messages, i);
-		_free_ unsigned char *text = saved_to_bytes(json_object_get(message, "text"), &len);
+		_free_ unsigned char *text = saved_state_decode_bytes(json_object_get(message, "text"), &len);
 
 		if (!text)
 			return -EPROTO;
@@ -93,16 +93,16 @@ static int save_queue(int queue, const char *name, json_t *saved)
 	messages = json_array();
 	while ((n = mq_receive(queue, text, (size_t)attr.mq_msgsize, &priority)) >= 0)
 		json_array_append_new(messages,
-				      json_pack("{so si}", "text", saved_from_bytes(text, (size_t)n),
+				      json_pack("{so si}", "text", saved_state_encode_bytes(text, (size_t)n),
 						"priority", (int)priority));
-	saved_append(saved, "mqueues",
-		     json_pack("{so si sI sI sI sI sO sb sO*}", "name", saved_from_bytes(name, strlen(name)),
-			       "mode", (int)(st.st_mode & ALLPERMS), "uid", (json_int_t)st.st_uid, "gid",
-			       (json_int_t)st.st_gid, "capacity", (json_int_t)attr.mq_maxmsg, "size",
-			       (json_int_t)attr.mq_msgsize, "messages", messages, "unlinked", !st.st_nlink,
-			       "key",
-			       json_object_get(json_object_get(open_queues, inode_text(st.st_ino, inode)),
-					       "key")));
+	saved_state_append(
+		saved, "mqueues",
+		json_pack(
+			"{so si sI sI sI sI sO sb sO*}", "name", saved_state_encode_bytes(name, strlen(name)),
+			"mode", (int)(st.st_mode & ALLPERMS), "uid", (json_int_t)st.st_uid, "gid",
+			(json_int_t)st.st_gid, "capacity", (json_int_t)attr.mq_maxmsg, "size",
+			(json_int_t)attr.mq_msgsize, "messages", messages, "unlinked", !st.st_nlink, "key",
+			json_object_get(json_object_get(open_queues, inode_text(st.st_ino, inode)), "key")));
 	n = send_all(queue, messages);
 	json_decref(messages);
 	return (int)n;
@@ -152,14 +152,15 @@ int mqueues_save(json_t *saved)
 static bool name_of(json_t *q, char path[NAME_MAX + 2])
 {
 	size_t len;
-	_free_ unsigned char *name = saved_to_bytes(json_object_get(q, "name"), &len);
+	_free_ unsigned char *name = saved_state_decode_bytes(json_object_get(q, "name"), &len);
 
 	return name && len <= NAME_MAX && snprintf(path, NAME_MAX + 2, "/%.*s", (int)len, name) > 1;
 }
 
 static enum entry_field describe_queue(void *by_key, struct rpc_reader entry, FILE *out)
 {
-	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes, key = criu_field(file, FILE_NAME).bytes;
+	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
+			  key = criu_read_field(file, FILE_NAME).bytes;
 	json_t *q = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
 			   : NULL;
 	char name[NAME_MAX + 2], path[NAME_MAX + 2 * KEY_MAX];

@@ -30,19 +30,19 @@ bool epoll_has_edges(struct rpc_reader epoll);
 json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd);
 bool epoll_patch(struct rpc_reader epoll, json_t *edges, FILE *out);
 
-/* async.c. async_strip() is a callback for criu_files_rewrite(); async_is_set() covers the other files. */
-enum entry_field async_strip(struct rpc_reader entry, FILE *out);
-bool async_is_set(struct rpc_reader entry);
-int async_enable(int fd, int number);
+/* async.c. fasync_strip_flag() is a callback for criu_files_rewrite(); fasync_is_set() covers the other files. */
+enum entry_field fasync_strip_flag(struct rpc_reader entry, FILE *out);
+bool fasync_is_set(struct rpc_reader entry);
+int fasync_enable(int fd, int number);
 
 /* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
-int inotify_overflow(int inotify, int dir);
+int inotify_queue_overflow_event(int inotify, int dir);
 
 /* timers.c: interval timers and POSIX timers. */
 int timers_patch(int dir);
 
-/* pty_data.c. The other steps do nothing unless pty_data_expect() finds a pseudoterminal. */
-void pty_data_expect(const struct ckpt_fd *f);
+/* pty_data.c. The other steps do nothing unless pty_data_prepare_restore() finds a pseudoterminal. */
+void pty_data_prepare_restore(const struct ckpt_fd *f);
 void pty_data_take(const pid_t *pids);
 int pty_data_save(json_t *saved);
 void pty_data_patch(int dir, json_t *saved);
@@ -70,12 +70,12 @@ int ping_sockets_load(int dir);
 void sysv_save(json_t *saved);
 int sysv_load(json_t *saved);
 
-/* saved.c: helpers for `saved`. saved_append() takes the reference to `item`. */
-void saved_append(json_t *saved, const char *key, json_t *item);
+/* saved.c: helpers for `saved`. saved_state_append() takes the reference to `item`. */
+void saved_state_append(json_t *saved, const char *key, json_t *item);
 /* Makes CRIU dump the file as an external one. Returns the key, which `external` owns. */
-json_t *saved_external_key(const struct ckpt_fd *f, json_t *external);
-json_t *saved_from_bytes(const void *data, size_t len);
+json_t *saved_state_external_key(const struct ckpt_fd *f, json_t *external);
+json_t *saved_state_encode_bytes(const void *data, size_t len);
 /* The caller frees the result. Returns NULL if `text` is invalid. */
-unsigned char *saved_to_bytes(const json_t *text, size_t *len);
+unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len);
 
 #endif

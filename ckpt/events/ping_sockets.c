@@ -24,13 +24,13 @@ static bool is_listed(const struct rpc_reader *inodes, uint32_t inode)
 
 static enum entry_field put_protocol(void *inodes, struct rpc_reader entry, FILE *out)
 {
-	struct rpc_reader sock = criu_field(entry, ENTRY_INET).bytes;
+	struct rpc_reader sock = criu_read_field(entry, ENTRY_INET).bytes;
 
-	if (!sock.at || !is_listed(inodes, (uint32_t)criu_field(sock, INET_INODE).value))
+	if (!sock.at || !is_listed(inodes, (uint32_t)criu_read_field(sock, INET_INODE).value))
 		return ENTRY_NONE;
 	fwrite(sock.at, 1, (size_t)(sock.end - sock.at), out);
 	criu_put_int(out, INET_PROTOCOL,
-		     criu_field(sock, INET_FAMILY).value == AF_INET ? IPPROTO_ICMP : IPPROTO_ICMPV6);
+		     criu_read_field(sock, INET_FAMILY).value == AF_INET ? IPPROTO_ICMP : IPPROTO_ICMPV6);
 	return ENTRY_INET;
 }
 
@@ -49,11 +49,11 @@ int ping_sockets_patch(int dir)
 
 static bool is_bound_ping_socket(void *arg, struct rpc_reader entry)
 {
-	struct rpc_reader sock = criu_field(entry, ENTRY_INET).bytes;
-	uint64_t protocol = criu_field(sock, INET_PROTOCOL).value;
+	struct rpc_reader sock = criu_read_field(entry, ENTRY_INET).bytes;
+	uint64_t protocol = criu_read_field(sock, INET_PROTOCOL).value;
 
 	return (protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6) &&
-	       criu_field(sock, INET_TYPE).value == SOCK_DGRAM && criu_field(sock, INET_PORT).value;
+	       criu_read_field(sock, INET_TYPE).value == SOCK_DGRAM && criu_read_field(sock, INET_PORT).value;
 }
 
 /* The field `address` occurs once for each 32-bit word. */
@@ -61,12 +61,12 @@ static int call_with_address(typeof(bind) *call, int fd, struct rpc_reader sock,
 			     enum inet_field port)
 {
 	struct sockaddr_in6 six = {.sin6_family = AF_INET6,
-				   .sin6_port = htons((uint16_t)criu_field(sock, port).value)};
+				   .sin6_port = htons((uint16_t)criu_read_field(sock, port).value)};
 	struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = six.sin6_port};
-	bool ipv4 = criu_field(sock, INET_FAMILY).value == AF_INET;
+	bool ipv4 = criu_read_field(sock, INET_FAMILY).value == AF_INET;
 	struct rpc_field f;
 
-	for (size_t words = 0; words < 4 && rpc_next(&sock, &f) > 0;)
+	for (size_t words = 0; words < 4 && rpc_next_field(&sock, &f) > 0;)
 		if (f.number == address)
 			six.sin6_addr.s6_addr32[words++] = (uint32_t)f.value;
 	four.sin_addr.s_addr = six.sin6_addr.s6_addr32[0];
@@ -78,14 +78,14 @@ static int call_with_address(typeof(bind) *call, int fd, struct rpc_reader sock,
 static int bind_again(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
-	struct rpc_reader sock = criu_field(entry, ENTRY_INET).bytes;
+	struct rpc_reader sock = criu_read_field(entry, ENTRY_INET).bytes;
 	int err = connect(fd, &none, sizeof(none)) < 0
 			  ? -errno
 			  : call_with_address(bind, fd, sock, INET_ADDRESS, INET_PORT);
 
 	if (err && err != -EINVAL)
 		return err;
-	return criu_field(sock, INET_PEER).value
+	return criu_read_field(sock, INET_PEER).value
 		       ? call_with_address(connect, fd, sock, INET_PEER_ADDRESS, INET_PEER)
 		       : 0;
 }

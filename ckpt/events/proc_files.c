@@ -73,21 +73,23 @@ void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved)
 
 	if (strncmp(inner, PROC, strlen(PROC)) != 0 || criu_can_open(f, path))
 		return;
-	fd = fds_get(f);
-	key = saved_external_key(f, external);
-	saved_append(saved, "proc-files",
-		     json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
-			       (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
-			       fds_inner_pid(f->pid), "fd", f->fd, "flags",
-			       fds_info(f, "flags: %o") | (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
-			       "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
+	fd = fds_duplicate(f);
+	key = saved_state_external_key(f, external);
+	saved_state_append(saved, "proc-files",
+			   json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
+				     (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
+				     fds_inner_pid(f->pid), "fd", f->fd, "flags",
+				     fds_read_fdinfo(f, "flags: %o") |
+					     (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
+				     "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
 }
 
 /* ---- restore ---- */
 
 static enum entry_field put_directory(void *by_key, struct rpc_reader entry, FILE *out)
 {
-	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes, key = criu_field(file, FILE_NAME).bytes;
+	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
+			  key = criu_read_field(file, FILE_NAME).bytes;
 	json_t *proc = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
 			      : NULL;
 	struct criu_rpc more;

@@ -51,7 +51,7 @@ static void drain(int fd, json_t *list)
 	ssize_t n;
 
 	for (int i = 0; i < READS_MAX && is_readable(fd) && (n = read(fd, data, sizeof(data))) >= 0; i++) {
-		json_array_append_new(list, saved_from_bytes(data, (size_t)n));
+		json_array_append_new(list, saved_state_encode_bytes(data, (size_t)n));
 		if (!n && isatty(fd) != 1)
 			break; /* the terminal has been hung up */
 	}
@@ -160,7 +160,7 @@ static int write_items(int fd, json_t *list)
 	int flags = fcntl(fd, F_GETFL), err;
 
 	for (size_t i = 0, len; i < json_array_size(list); i++) {
-		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, i), &len);
+		_free_ unsigned char *text = saved_state_decode_bytes(json_array_get(list, i), &len);
 
 		if (!text)
 			return -EPROTO;
@@ -180,7 +180,7 @@ static int type_items(struct typing *t, json_t *list, bool lines)
 	int err = 0;
 
 	for (size_t len; !err && json_array_size(list); json_array_remove(list, 0)) {
-		_free_ unsigned char *text = saved_to_bytes(json_array_get(list, 0), &len);
+		_free_ unsigned char *text = saved_state_decode_bytes(json_array_get(list, 0), &len);
 		size_t needs = len + (lines && (!len || (text && text[len - 1] != '\n')));
 
 		if (!text || needs > t->room)
@@ -247,7 +247,7 @@ static int refill(json_t *data)
 {
 	const struct ckpt_fd f = {.pid = nested_pid_outer((pid_t)field_int(data, "pid")),
 				  .fd = (int)field_int(data, "fd")};
-	_close_ int master = fds_get(&f), slave = master < 0 ? -1 : open_slave(master);
+	_close_ int master = fds_duplicate(&f), slave = master < 0 ? -1 : open_slave(master);
 
 	if (slave < 0)
 		return master < 0 ? master : -errno;
@@ -276,7 +276,7 @@ static void note_end(void *arg, const struct ckpt_fd *f)
 
 	if (!S_ISCHR(f->st.st_mode) || (!e.master && major(f->st.st_rdev) != SLAVE_MAJOR))
 		return;
-	fd = fds_get(f);
+	fd = fds_duplicate(f);
 	if (fd < 0 || (e.master && ioctl(fd, TIOCGPTN, &e.number) < 0))
 		return;
 	e.flags = fcntl(fd, F_GETFL);
@@ -293,7 +293,7 @@ static int by_terminal(const void *a, const void *b)
 				      : y->master - x->master;
 }
 
-void pty_data_expect(const struct ckpt_fd *f)
+void pty_data_prepare_restore(const struct ckpt_fd *f)
 {
 	note_end(NULL, f);
 }
@@ -301,7 +301,7 @@ void pty_data_expect(const struct ckpt_fd *f)
 /* Closing a slave that nobody else has opened yet would hang up the master, so that case is left alone. */
 static void take_terminal(const struct end *e, bool slave_open)
 {
-	_close_ int master = fds_get(&(struct ckpt_fd){.pid = e->pid, .fd = e->fd});
+	_close_ int master = fds_duplicate(&(struct ckpt_fd){.pid = e->pid, .fd = e->fd});
 	_close_ int slave = master >= 0 && (slave_open || is_readable(master)) ? open_slave(master) : -1;
 	json_t *data = slave < 0 ? NULL : take(master, slave);
 
@@ -319,7 +319,7 @@ void pty_data_take(const pid_t *pids)
 	if (!ends.n)
 		return;
 	ends.n = 0;
-	fds_each(pids, note_end, NULL);
+	fds_for_each(pids, note_end, NULL);
 	qsort(ends.list, ends.n, sizeof(*ends.list), by_terminal);
 	taken = json_array();
 	for (size_t first = 0, last; first < ends.n; first = last + 1) {
@@ -339,12 +339,13 @@ int pty_data_save(json_t *saved)
 		json_object_set(saved, "terminals", taken);
 	err = pty_data_load(saved);
 	for (size_t i = 0; i < ends.n; i++) {
-		_close_ int fd = fds_get(&(struct ckpt_fd){.pid = ends.list[i].pid, .fd = ends.list[i].fd});
+		_close_ int fd =
+			fds_duplicate(&(struct ckpt_fd){.pid = ends.list[i].pid, .fd = ends.list[i].fd});
 
 		if (fd >= 0)
 			fcntl(fd, F_SETFL, ends.list[i].flags);
 		if (fd >= 0 && ends.list[i].flags & O_ASYNC)
-			async_enable(fd, ends.list[i].fd);
+			fasync_enable(fd, ends.list[i].fd);
 	}
 	return err;
 }

@@ -9,14 +9,14 @@
 
 static const char digits[] = "0123456789abcdef";
 
-void saved_append(json_t *saved, const char *key, json_t *item)
+void saved_state_append(json_t *saved, const char *key, json_t *item)
 {
 	if (!json_object_get(saved, key))
 		json_object_set_new(saved, key, json_array());
 	json_array_append_new(json_object_get(saved, key), item);
 }
 
-json_t *saved_from_bytes(const void *data, size_t len)
+json_t *saved_state_encode_bytes(const void *data, size_t len)
 {
 	_free_ char *text = malloc(2 * len + 1);
 	const unsigned char *bytes = data;
@@ -28,7 +28,7 @@ json_t *saved_from_bytes(const void *data, size_t len)
 	return text ? json_stringn(text, 2 * len) : NULL;
 }
 
-unsigned char *saved_to_bytes(const json_t *text, size_t *len)
+unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
 {
 	const char *at = json_string_value(text);
 	unsigned char *bytes;
@@ -43,9 +43,9 @@ unsigned char *saved_to_bytes(const json_t *text, size_t *len)
 }
 
 /* The key goes first, because a dump drops the keys that do not fit in its message to CRIU. */
-json_t *saved_external_key(const struct ckpt_fd *f, json_t *external)
+json_t *saved_state_external_key(const struct ckpt_fd *f, json_t *external)
 {
-	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_info(f, "mnt_id: %u"),
+	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_read_fdinfo(f, "mnt_id: %u"),
 				   (unsigned long long)f->st.st_ino);
 
 	json_array_insert_new(external, 0, key);

@@ -21,13 +21,13 @@ void sysv_save(json_t *saved)
 	for (int i = shmctl(0, SHM_INFO, (struct shmid_ds *)&shm); i >= 0; i--) {
 		id = shmctl(i, SHM_STAT_ANY, &segment);
 		if (id >= 0 && segment.shm_perm.mode & SHM_LOCKED)
-			saved_append(saved, "locked_segments", json_integer(id));
+			saved_state_append(saved, "locked_segments", json_integer(id));
 		if (id >= 0 && segment.shm_perm.mode & SHM_DEST)
-			saved_append(saved, "removed_segments", json_integer(id));
+			saved_state_append(saved, "removed_segments", json_integer(id));
 	}
 	for (int i = semctl(0, 0, SEM_INFO, &sem); i >= 0; i--)
 		if ((id = semctl(i, 0, SEM_STAT_ANY, &set)) >= 0 && set.sem_otime)
-			saved_append(saved, "used_semaphores", json_integer(id));
+			saved_state_append(saved, "used_semaphores", json_integer(id));
 }
 
 /* Performs an operation that leaves the values unchanged. */

@@ -29,7 +29,7 @@ struct patching {
 
 static bool is_zero(struct rpc_reader timer, unsigned int seconds)
 {
-	return !criu_field(timer, seconds).value && !criu_field(timer, seconds + 1).value;
+	return !criu_read_field(timer, seconds).value && !criu_read_field(timer, seconds + 1).value;
 }
 
 /* Overwrites a field in place, keeping its encoded length. `value` is below 128. */
@@ -37,7 +37,7 @@ static void overwrite(struct rpc_reader message, unsigned int number, unsigned c
 {
 	struct rpc_field f;
 
-	for (const unsigned char *at = message.at; rpc_next(&message, &f) > 0; at = message.at)
+	for (const unsigned char *at = message.at; rpc_next_field(&message, &f) > 0; at = message.at)
 		for (unsigned char *to = (unsigned char *)at + 1; f.number == number && to < message.at; to++)
 			*to = (unsigned char)((to == at + 1 ? value : 0) | (to + 1 < message.at ? 0x80 : 0));
 }
@@ -65,7 +65,8 @@ static bool patch_timer(const struct patching *p, pid_t pid, const struct rpc_fi
 		return true;
 	}
 	if (!expired_late(p, pid,
-			  posix ? (int64_t)criu_field(timer->bytes, POSIX_ID).value : TIMER_SIGNAL_ALARM))
+			  posix ? (int64_t)criu_read_field(timer->bytes, POSIX_ID).value
+				: TIMER_SIGNAL_ALARM))
 		return false;
 	overwrite(timer->bytes, times + LEFT_FRACTION, 1);
 	return true;
@@ -82,15 +83,16 @@ static int patch_process(void *arg, pid_t pid)
 	int err;
 
 	snprintf(name, sizeof(name), "core-%d.img", pid);
-	err = criu_image_only(p->dir, name, CRIU_IMAGE_CORE, &data, &core);
+	err = criu_image_load_single_entry(p->dir, name, CRIU_IMAGE_CORE, &data, &core);
 	if (err)
 		return err;
-	timers = criu_field(criu_field(core, CORE_TASK).bytes, TASK_TIMERS).bytes;
-	while (rpc_next(&timers, &timer) > 0)
+	timers = criu_read_field(criu_read_field(core, CORE_TASK).bytes, TASK_TIMERS).bytes;
+	while (rpc_next_field(&timers, &timer) > 0)
 		changed |= patch_timer(p, pid, &timer);
 	if (!changed)
 		return 0;
-	return criu_image_replace_only(p->dir, name, CRIU_IMAGE_CORE, core.at, (size_t)(core.end - core.at));
+	return criu_image_replace_single_entry(p->dir, name, CRIU_IMAGE_CORE, core.at,
+					       (size_t)(core.end - core.at));
 }
 
 int timers_patch(int dir)

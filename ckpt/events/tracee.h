@@ -12,12 +12,12 @@
 /* Appends a record to a file in the image directory. Does nothing unless CRIU is writing a dump. */
 void tracee_save(const char *file, const void *record, size_t size);
 
-/* blocked_calls.c. blocked_call_resume() is the last change before a detach, and includes vectors_restore(). */
-void blocked_call_note(pid_t tid);
+/* blocked_calls.c. blocked_call_resume() is the last change before a detach, and includes vector_registers_restore(). */
+void blocked_call_record(pid_t tid);
 void blocked_call_resume(pid_t tid);
 
-/* vectors.c. If vectors_note() returns false, the thread has registers that cannot be saved and must not be changed. */
-bool vectors_note(pid_t tid);
-void vectors_restore(pid_t tid);
+/* vectors.c. If vector_registers_save() returns false, the thread has registers that cannot be saved and must not be changed. */
+bool vector_registers_save(pid_t tid);
+void vector_registers_restore(pid_t tid);
 
 #endif

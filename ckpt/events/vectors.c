@@ -88,7 +88,7 @@ static void settle(pid_t tid)
 		registers_set(tid, &regs);
 }
 
-bool vectors_note(pid_t tid)
+bool vector_registers_save(pid_t tid)
 {
 	struct header header;
 	struct vectors *v;
@@ -144,7 +144,7 @@ static bool put_back(pid_t tid, struct vectors *v)
 	       header_of(tid, NT_ARM_SVE).length == v->header.length;
 }
 
-void vectors_restore(pid_t tid)
+void vector_registers_restore(pid_t tid)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);
 	static bool loaded, damaged;
@@ -161,12 +161,12 @@ void vectors_restore(pid_t tid)
 
 #else /* CRIU preserves all registers of amd64. */
 
-bool vectors_note(pid_t tid)
+bool vector_registers_save(pid_t tid)
 {
 	return true;
 }
 
-void vectors_restore(pid_t tid)
+void vector_registers_restore(pid_t tid)
 {
 }
 

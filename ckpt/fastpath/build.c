@@ -135,10 +135,10 @@ static int bind_local(int fd, const struct tcp_export_state *s)
 static int connect_silently(int fd, const struct tcp_export_state *s)
 {
 	union address remote = make_address(s, s->remote, s->remote_port);
-	int err = repair_begin(fd) ?: bind_local(fd, s);
+	int err = tcp_repair_begin(fd) ?: bind_local(fd, s);
 
-	err = err ?: repair_set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
-	err = err ?: repair_set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
+	err = err ?: tcp_repair_set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
+	err = err ?: tcp_repair_set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
 	if (err)
 		return err;
 	return connect(fd, &remote.any, sizeof(remote)) < 0 ? -errno : 0;
@@ -180,7 +180,7 @@ static int fill_queues(int fd, const struct tcp_export_state *s, const char *dat
 
 	if (err || !s->unacked)
 		return err;
-	return repair_select(fd, TCP_SEND_QUEUE) ?: fill_queue(fd, data + s->unread, s->unacked);
+	return tcp_repair_select_queue(fd, TCP_SEND_QUEUE) ?: fill_queue(fd, data + s->unread, s->unacked);
 }
 
 static int set_windows(int fd, const struct tcp_export_state *s)

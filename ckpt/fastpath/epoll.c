@@ -54,7 +54,7 @@ static int by_file(const void *a, const void *b)
 {
 	const struct fastpath_epoll *x = a, *y = b;
 
-	return fastpath_file_order(x->pid, x->fd, y->pid, y->fd);
+	return fastpath_compare_files(x->pid, x->fd, y->pid, y->fd);
 }
 
 /* Lists the fds of all sets, with those of the same set next to each other. */
@@ -62,8 +62,8 @@ static void list_holders(const struct export_state *x, struct export_list *holde
 {
 	for (const struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
 		if (is_epoll(f))
-			export_append(holders, &(struct fastpath_epoll){.pid = f->pid, .fd = f->is.fd},
-				      sizeof(struct fastpath_epoll));
+			export_append_fd(holders, &(struct fastpath_epoll){.pid = f->pid, .fd = f->is.fd},
+					 sizeof(struct fastpath_epoll));
 	if (holders->len)
 		qsort(holders->data, holders->len / sizeof(struct fastpath_epoll),
 		      sizeof(struct fastpath_epoll), by_file);
@@ -82,7 +82,7 @@ static int read_fdinfo(const struct fastpath_epoll *set, struct export_list *tex
 	if (fd < 0)
 		return -errno;
 	do {
-		n = read(fd, export_append(text, NULL, READ_SIZE), READ_SIZE);
+		n = read(fd, export_append_fd(text, NULL, READ_SIZE), READ_SIZE);
 		text->len -= READ_SIZE - (size_t)(n > 0 ? n : 0);
 	} while (n > 0);
 	return n < 0 ? -errno : 0;
@@ -142,7 +142,7 @@ static int read_set(struct reading *r, const struct fastpath_epoll *holder, size
 	struct line l = {.set = r->x->epolls.len / sizeof(*holder), .at = r->text.len};
 	int err = read_fdinfo(holder, &r->text);
 
-	export_append(&r->x->epolls, holder, sizeof(*holder));
+	export_append_fd(&r->x->epolls, holder, sizeof(*holder));
 	while (!err && l.at < r->text.len) {
 		char *text = (char *)r->text.data + l.at, *end = memchr(text, '\n', r->text.len - l.at);
 
@@ -153,7 +153,7 @@ static int read_set(struct reading *r, const struct fastpath_epoll *holder, size
 		parse_entry(r, text, &l);
 		*end = '\n';
 		find_socket(r->x, holder, holders, &l);
-		export_append(&r->lines, &l, sizeof(l));
+		export_append_fd(&r->lines, &l, sizeof(l));
 		l = (struct line){.set = l.set, .at = l.at + l.len};
 	}
 	return err;
@@ -188,7 +188,7 @@ static void reveal_sockets(struct export_state *x, const struct line *lines, siz
 
 	for (size_t i = 0; i < n; i++)
 		if (lines[i].inode && !lines[i].socket)
-			export_append(&inodes, &lines[i].inode, sizeof(uint64_t));
+			export_append_fd(&inodes, &lines[i].inode, sizeof(uint64_t));
 	count = inodes.len / sizeof(uint64_t);
 	if (!count)
 		return;
@@ -210,12 +210,12 @@ static void divide_lines(struct export_state *x, const struct line *lines, size_
 		struct fastpath_epoll *set = (struct fastpath_epoll *)x->epolls.data + l->set;
 
 		if (export_is_hidden(l->socket)) {
-			export_append(&x->entries, &l->entry, sizeof(l->entry));
+			export_append_fd(&x->entries, &l->entry, sizeof(l->entry));
 			continue;
 		}
 		set->text = set->len ? set->text : x->bytes.len;
 		set->len += l->len;
-		export_append(&x->bytes, text + l->at, l->len);
+		export_append_fd(&x->bytes, text + l->at, l->len);
 	}
 	if (x->entries.len)
 		qsort(x->entries.data, x->entries.len / sizeof(lines->entry), sizeof(lines->entry),

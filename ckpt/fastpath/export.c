@@ -24,7 +24,7 @@
 #define SEND_QUEUE_READ (FASTPATH_QUEUE_MAX + (64 << 10))
 #define NO_PROFILE	UINT32_MAX
 
-void *export_append(struct export_list *l, const void *data, size_t len)
+void *export_append_fd(struct export_list *l, const void *data, size_t len)
 {
 	char *at;
 
@@ -49,7 +49,7 @@ static int list_processes(struct export_state *x, const pid_t *pids)
 
 	while (pids[n])
 		n++;
-	export_append(&sorted, pids, n * sizeof(*pids));
+	export_append_fd(&sorted, pids, n * sizeof(*pids));
 	qsort(sorted.data, n, sizeof(*pids), by_pid);
 	for (size_t i = 0; !err && i < n; i++)
 		err = export_list_fds(((pid_t *)sorted.data)[i], &fds);
@@ -97,7 +97,7 @@ static bool is_local(const struct tcp_export_state *s)
 
 	memcpy(&local, s->local, sizeof(local));
 	memcpy(&remote, s->remote, sizeof(remote));
-	return peers_loopback(&local) || peers_loopback(&remote) || IN6_ARE_ADDR_EQUAL(&local, &remote);
+	return peers_is_loopback(&local) || peers_is_loopback(&remote) || IN6_ARE_ADDR_EQUAL(&local, &remote);
 }
 
 /* The peer of such a connection needs a window update after the restore; see sockets/windows.c. */
@@ -145,12 +145,12 @@ struct known_options {
 
 static uint32_t read_profile(struct export_state *x, const struct export_fd *f, struct lender *l)
 {
-	_close_ int fd = lender_get(l, f->pid, f->is.fd);
+	_close_ int fd = lender_borrow_fd(l, f->pid, f->is.fd);
 	struct fastpath_profile p;
 
-	if (fd < 0 || !export_profile(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
+	if (fd < 0 || !export_socket_profile(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
 		return NO_PROFILE;
-	export_append(&x->profiles, &p, sizeof(p));
+	export_append_fd(&x->profiles, &p, sizeof(p));
 	return (uint32_t)(x->profiles.len / sizeof(p) - 1);
 }
 
@@ -175,11 +175,11 @@ static bool peek_unacked(int fd, const struct tcp_export_state *s, char *to)
 	static char queue[SEND_QUEUE_READ];
 	ssize_t n = -1;
 
-	if (repair_begin(fd) < 0)
+	if (tcp_repair_begin(fd) < 0)
 		return false;
-	if (repair_select(fd, TCP_SEND_QUEUE) == 0)
+	if (tcp_repair_select_queue(fd, TCP_SEND_QUEUE) == 0)
 		n = recv(fd, queue, sizeof(queue), MSG_PEEK | MSG_DONTWAIT);
-	repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
+	tcp_repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
 	if (n < (ssize_t)s->unacked || n == sizeof(queue))
 		return false;
 	memcpy(to, queue + n - s->unacked, s->unacked);
@@ -195,8 +195,8 @@ static bool peek_queues(struct export_state *x, struct export_fd *f, struct lend
 	f->queues = x->bytes.len;
 	if (!s->unread && !s->unacked)
 		return true;
-	fd = lender_get(l, f->pid, f->is.fd);
-	to = export_append(&x->bytes, NULL, s->unread + s->unacked);
+	fd = lender_borrow_fd(l, f->pid, f->is.fd);
+	to = export_append_fd(&x->bytes, NULL, s->unread + s->unacked);
 	if (fd >= 0 && (!s->unread || recv(fd, to, s->unread, MSG_PEEK | MSG_DONTWAIT) == s->unread) &&
 	    (!s->unacked || peek_unacked(fd, s, to + s->unread)))
 		return true;
@@ -248,11 +248,11 @@ static void put_fd(struct export_fd *f, struct export_list *fds, struct export_l
 						f->queues};
 
 		f->index = (uint32_t)(connections->len / sizeof(c));
-		export_append(connections, &c, sizeof(c));
+		export_append_fd(connections, &c, sizeof(c));
 	}
 	if (export_is_hidden(f))
 		out.connection = f->first->index;
-	export_append(fds, &out, sizeof(out));
+	export_append_fd(fds, &out, sizeof(out));
 }
 
 /* Omits the processes that have no hidden fd. */
@@ -333,8 +333,8 @@ static int write_image(struct export_state *x, int64_t exported_ms, const char *
 	return err;
 }
 
-int fastpath_export(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
-		    char error[CKPT_ERROR_MAX])
+int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
+			    char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
 	struct export_state x = {0};
@@ -352,7 +352,7 @@ int fastpath_export(const pid_t *pids, const pid_t *workers, const char *dir, bo
 		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
 			 strerror(-err));
 	else
-		fastpath_omit(pids, dir);
+		fastpath_omit_sockets(pids, dir);
 	free(x.fd);
 	free(x.profiles.data);
 	free(x.entries.data);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Internal interface between the steps of fastpath_export(). */
+/* Internal interface between the steps of fastpath_export_sockets(). */
 #ifndef SSI_CKPT_FASTPATH_EXPORT_H
 #define SSI_CKPT_FASTPATH_EXPORT_H
 
@@ -14,7 +14,7 @@ struct export_list {
 };
 
 /* Returns the address of the copy. If `data` is NULL, the new bytes are not initialised. */
-void *export_append(struct export_list *l, const void *data, size_t len);
+void *export_append_fd(struct export_list *l, const void *data, size_t len);
 
 struct export_fd {
 	struct tcp_export is;
@@ -46,7 +46,7 @@ int export_list_fds(pid_t pid, struct export_list *fds);
  * profile.c: reads the options of the socket. Returns false if it has an option that the fast path does not
  * migrate.
  */
-bool export_profile(int fd, bool ipv6, struct fastpath_profile *p);
+bool export_socket_profile(int fd, bool ipv6, struct fastpath_profile *p);
 
 /* epoll.c: the last step, which fills `entries` and `epolls`. Returns 0 or -errno. */
 int export_epolls(struct export_state *x);

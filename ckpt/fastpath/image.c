@@ -116,8 +116,8 @@ int fastpath_image_write(const struct fastpath_image *im, const char *dir)
 
 static bool in_bytes(const struct fastpath_image *im, uint64_t offset, uint64_t len)
 {
-	return offset <= fastpath_count(im, FASTPATH_BYTE) &&
-	       len <= fastpath_count(im, FASTPATH_BYTE) - offset;
+	return offset <= fastpath_count_connections(im, FASTPATH_BYTE) &&
+	       len <= fastpath_count_connections(im, FASTPATH_BYTE) - offset;
 }
 
 static bool is_before(const struct fastpath_fd *f, int pid, int fd)
@@ -137,8 +137,8 @@ static bool connection_valid(const struct fastpath_image *im, size_t i)
 {
 	const struct fastpath_connection *c = &im->connection[i];
 
-	return c->profile < fastpath_count(im, FASTPATH_PROFILE) &&
-	       c->first < fastpath_count(im, FASTPATH_FD) && im->fd[c->first].connection == i &&
+	return c->profile < fastpath_count_connections(im, FASTPATH_PROFILE) &&
+	       c->first < fastpath_count_connections(im, FASTPATH_FD) && im->fd[c->first].connection == i &&
 	       in_bytes(im, c->queues, (uint64_t)c->state.unread + c->state.unacked);
 }
 
@@ -148,7 +148,7 @@ static bool fd_valid(const struct fastpath_image *im, size_t i)
 
 	return f->pid > 0 && f->fd >= 0 && (!i || is_before(f - 1, f->pid, f->fd)) &&
 	       (f->connection == FASTPATH_VISIBLE ||
-		(f->connection < fastpath_count(im, FASTPATH_CONNECTION) &&
+		(f->connection < fastpath_count_connections(im, FASTPATH_CONNECTION) &&
 		 im->connection[f->connection].first <= i));
 }
 
@@ -162,7 +162,7 @@ static bool epoll_valid(const struct fastpath_image *im, size_t i)
 	return in_bytes(im, im->epoll[i].text, im->epoll[i].len);
 }
 
-bool fastpath_image_valid(const struct fastpath_image *im)
+bool fastpath_image_is_valid(const struct fastpath_image *im)
 {
 	static bool (*const valid[FASTPATH_BYTE])(const struct fastpath_image *, size_t) = {
 		profile_valid, connection_valid, fd_valid, entry_valid, epoll_valid};
@@ -171,14 +171,14 @@ bool fastpath_image_valid(const struct fastpath_image *im)
 		for (size_t i = 0; i < im->header.count[section]; i++)
 			if (!valid[section](im, i))
 				return false;
-	return fastpath_count(im, FASTPATH_PROFILE) <= FASTPATH_PROFILES;
+	return fastpath_count_connections(im, FASTPATH_PROFILE) <= FASTPATH_PROFILES;
 }
 
 /* ---- searching ---- */
 
 size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd)
 {
-	size_t low = 0, high = fastpath_count(im, FASTPATH_FD);
+	size_t low = 0, high = fastpath_count_connections(im, FASTPATH_FD);
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
@@ -195,12 +195,12 @@ uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int
 {
 	const size_t i = fastpath_image_find(im, pid, fd);
 
-	return i < fastpath_count(im, FASTPATH_FD) && im->fd[i].pid == pid && im->fd[i].fd == fd
+	return i < fastpath_count_connections(im, FASTPATH_FD) && im->fd[i].pid == pid && im->fd[i].fd == fd
 		       ? im->fd[i].connection
 		       : FASTPATH_VISIBLE;
 }
 
-int fastpath_file_order(int pid, int fd, int other_pid, int other_fd)
+int fastpath_compare_files(int pid, int fd, int other_pid, int other_fd)
 {
 	long order = syscall(SYS_kcmp, pid, other_pid, KCMP_FILE, fd, other_fd);
 

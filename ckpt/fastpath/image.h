@@ -97,7 +97,7 @@ struct fastpath_image {
 	size_t map_size;
 };
 
-static inline size_t fastpath_count(const struct fastpath_image *im, enum fastpath_section of)
+static inline size_t fastpath_count_connections(const struct fastpath_image *im, enum fastpath_section of)
 {
 	return im->header.count[of];
 }
@@ -109,7 +109,8 @@ struct fastpath_handover {
 
 static inline size_t fastpath_handover_size(const struct fastpath_image *im)
 {
-	return sizeof(struct fastpath_handover) + fastpath_count(im, FASTPATH_CONNECTION) * sizeof(int32_t);
+	return sizeof(struct fastpath_handover) +
+	       fastpath_count_connections(im, FASTPATH_CONNECTION) * sizeof(int32_t);
 }
 
 /* These return 0 or -errno. fastpath_image_parse() only finds the sections in 8-byte aligned `data`. */
@@ -119,12 +120,12 @@ int fastpath_image_open(struct fastpath_image *im, const char *dir);
 int fastpath_image_write(const struct fastpath_image *im, const char *dir);
 void fastpath_image_close(struct fastpath_image *im);
 /* Returns true if all indexes, offsets and lengths are in range, and the fds are sorted. */
-bool fastpath_image_valid(const struct fastpath_image *im);
+bool fastpath_image_is_valid(const struct fastpath_image *im);
 /* Returns the index of the first fd that is not before (pid, fd). It may be the number of fds. */
 size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd);
 /* Returns the connection of an fd, or FASTPATH_VISIBLE. A closed image has none. */
 uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int fd);
 /* Orders two open files as kcmp(2) does. Returns -1, 0 or 1, or -2 if they cannot be compared. */
-int fastpath_file_order(int pid, int fd, int other_pid, int other_fd);
+int fastpath_compare_files(int pid, int fd, int other_pid, int other_fd);
 
 #endif

@@ -16,7 +16,7 @@
 
 static struct tcp_connections *loaded;
 
-int fastpath_load(void)
+int fastpath_load_iterator(void)
 {
 	loaded = loaded ?: light_skeleton_share(tcp_connections);
 	return loaded ? 0 : -errno;
@@ -47,8 +47,8 @@ int export_list_fds(pid_t pid, struct export_list *fds)
 		size_t whole = (had + (size_t)n) / sizeof(*some);
 
 		for (size_t i = 0; i < whole; i++)
-			export_append(fds, &(struct export_fd){.is = some[i], .pid = pid},
-				      sizeof(struct export_fd));
+			export_append_fd(fds, &(struct export_fd){.is = some[i], .pid = pid},
+					 sizeof(struct export_fd));
 		had = (had + (size_t)n) % sizeof(*some);
 		memmove(some, some + whole, had);
 	}

@@ -23,7 +23,7 @@ static inline void lender_close(struct lender *l)
 #define LENDER(name) _cleanup_(lender_close) struct lender name = {.pidfd = -1}
 
 /* Duplicates an fd of a process. Like the function below, it returns -errno on failure. */
-static inline int lender_get(struct lender *l, pid_t pid, int fd)
+static inline int lender_borrow_fd(struct lender *l, pid_t pid, int fd)
 {
 	if (l->pid != pid || l->pidfd < 0) {
 		lender_close(l);

@@ -44,7 +44,7 @@ static bool has_many_fds(const pid_t *pids)
 	return n >= CONNECTIONS_MIN;
 }
 
-bool fastpath_pays(const pid_t *pids, struct fastpath_sockets *n)
+bool fastpath_is_worthwhile(const pid_t *pids, struct fastpath_sockets *n)
 {
 	_free_ uint8_t *seen = has_many_fds(pids) ? calloc(INODE_BITS / 8, 1) : NULL;
 
@@ -101,7 +101,7 @@ static void restrict_to_visible(pid_t pid, struct range r)
 		fds_restrict(pid, visible, n);
 }
 
-void fastpath_omit(const pid_t *pids, const char *dir)
+void fastpath_omit_sockets(const pid_t *pids, const char *dir)
 {
 	_image_ im;
 
@@ -119,8 +119,9 @@ int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 
 	if (err)
 		return report_unreadable(err, error);
-	exported = count_hidden((struct range){im.fd, im.fd + fastpath_count(&im, FASTPATH_FD)});
-	for (const struct fastpath_fd *f = im.fd; f < im.fd + fastpath_count(&im, FASTPATH_FD); f++)
+	exported = count_hidden((struct range){im.fd, im.fd + fastpath_count_connections(&im, FASTPATH_FD)});
+	for (const struct fastpath_fd *f = im.fd; f < im.fd + fastpath_count_connections(&im, FASTPATH_FD);
+	     f++)
 		found += f->is_of_worker &&
 			 f->connection != FASTPATH_VISIBLE; /* workers have their own comparison */
 	for (; pids && *pids; pids++) {
@@ -156,7 +157,7 @@ static int each_socket(const struct fastpath_image *im, const pid_t *pids,
 
 			if (c == FASTPATH_VISIBLE || im->fd + im->connection[c].first != f)
 				continue;
-			fd = lender_get(&l, *pids, f->fd);
+			fd = lender_borrow_fd(&l, *pids, f->fd);
 			err = fd < 0 ? fd : fn(fd, &im->connection[c].state);
 			first_error = first_error ?: err;
 		}
@@ -166,15 +167,15 @@ static int each_socket(const struct fastpath_image *im, const pid_t *pids,
 
 static int silence_socket(int fd, const struct tcp_export_state *s)
 {
-	return repair_begin(fd);
+	return tcp_repair_begin(fd);
 }
 
 static int leave_repair(int fd, const struct tcp_export_state *s)
 {
-	return repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
+	return tcp_repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
 }
 
-int fastpath_silence(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+int fastpath_silence_sockets(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
 	int err = fastpath_image_open(&im, dir);
@@ -188,7 +189,7 @@ int fastpath_silence(const pid_t *pids, const char *dir, char error[CKPT_ERROR_M
 	return err;
 }
 
-void fastpath_unsilence(const pid_t *pids, const char *dir)
+void fastpath_unsilence_sockets(const pid_t *pids, const char *dir)
 {
 	_image_ im;
 

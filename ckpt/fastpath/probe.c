@@ -115,7 +115,7 @@ static int start_server(struct probe *p)
 		    connect(p->client[i], (struct sockaddr *)&server, len) < 0)
 			return -errno;
 	}
-	pid = ckpt_fork_at(SERVER_PID);
+	pid = ckpt_fork_with_pid(SERVER_PID);
 	if (pid == 0)
 		serve(p, listener);
 	p->job.root = p->job.init = pid;
@@ -143,8 +143,8 @@ static int check_exported(struct probe *p)
 {
 	struct fastpath_image im;
 	bool all = fastpath_image_open(&im, IMAGES) == 0 &&
-		   fastpath_count(&im, FASTPATH_CONNECTION) == CONNECTIONS - 1 &&
-		   fastpath_count(&im, FASTPATH_ENTRY) == CONNECTIONS - 1;
+		   fastpath_count_connections(&im, FASTPATH_CONNECTION) == CONNECTIONS - 1 &&
+		   fastpath_count_connections(&im, FASTPATH_ENTRY) == CONNECTIONS - 1;
 
 	fastpath_image_close(&im);
 	return all ? 0 : fail(p, -ENOTSUP, "cannot export plain TCP connections on this kernel");
@@ -155,11 +155,11 @@ static int dump(struct probe *p)
 {
 	const pid_t pids[] = {p->job.root, 0};
 	struct criu criu;
-	int err = criu_start(&criu, &p->job, CRIU_DUMP) ?: criu_until(&criu, CRIU_ALL_STOPPED);
+	int err = criu_start(&criu, &p->job, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED);
 
-	err = err ?: fastpath_export(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
-	err = err ?: criu_until(&criu, CRIU_WRITTEN) ?: fastpath_silence(pids, IMAGES, p->job.error);
-	err = criu_end(&criu, err);
+	err = err ?: fastpath_export_sockets(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
+	err = err ?: criu_run_until_event(&criu, CRIU_WRITTEN) ?: fastpath_silence_sockets(pids, IMAGES, p->job.error);
+	err = criu_finish_process(&criu, err);
 	if (!err)
 		waitpid(p->job.root, NULL, 0);
 	return err;
@@ -175,15 +175,15 @@ static int restore(struct probe *p)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	err = criu_start(&criu, &p->job, CRIU_RESTORE)
 		      ?: fastpath_restore_begin(IMAGES, CKPT_TCP_IMAGES, p->job.error);
-	err = err ?: criu_until(&criu, CRIU_RESTORED) ?: fastpath_restore_check(p->job.error);
+	err = err ?: criu_run_until_event(&criu, CRIU_RESTORED) ?: fastpath_restore_check(p->job.error);
 	if (!err)
-		fastpath_activate();
-	return criu_end(&criu, err);
+		fastpath_activate_sockets();
+	return criu_finish_process(&criu, err);
 }
 
 static int run_probe(struct probe *p)
 {
-	int err = fastpath_load();
+	int err = fastpath_load_iterator();
 
 	if (err)
 		return fail(p, err, "cannot load the BPF iterator");

@@ -133,7 +133,7 @@ static bool differs(int fd, int fresh, int level, int name)
 	       memcmp(&is, &usual, sizeof(is)) != 0;
 }
 
-bool export_profile(int fd, bool ipv6, struct fastpath_profile *p)
+bool export_socket_profile(int fd, bool ipv6, struct fastpath_profile *p)
 {
 	_close_ int fresh = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 

@@ -74,7 +74,7 @@ static bool is_ipv6(size_t connection)
 /* Sockets that are left over are closed first, because the others may need their numbers. */
 static int assign_sockets(void)
 {
-	size_t n = fastpath_count(&image, FASTPATH_CONNECTION), needed[2] = {0}, taken[2] = {0};
+	size_t n = fastpath_count_connections(&image, FASTPATH_CONNECTION), needed[2] = {0}, taken[2] = {0};
 
 	for (size_t i = 0; i < n; i++)
 		needed[is_ipv6(i)]++;
@@ -124,7 +124,7 @@ static struct {
 
 static void *do_work(void *arg)
 {
-	size_t n = fastpath_count(&image, FASTPATH_CONNECTION), from;
+	size_t n = fastpath_count_connections(&image, FASTPATH_CONNECTION), from;
 	struct builder b;
 
 	builder_init(&b, &image);
@@ -162,7 +162,7 @@ static void join_threads(void)
 
 static size_t extra_threads(void)
 {
-	return fastpath_count(&image, FASTPATH_CONNECTION) / (16 * BATCH);
+	return fastpath_count_connections(&image, FASTPATH_CONNECTION) / (16 * BATCH);
 }
 
 static int finish_work(void)
@@ -189,7 +189,7 @@ static int load_image(const char *dir, enum ckpt_tcp tcp)
 		return err;
 	connections = tcp;
 	work.step = first_step(tcp);
-	if (fastpath_image_valid(&image))
+	if (fastpath_image_is_valid(&image))
 		return 0;
 	fastpath_image_close(&image);
 	return -EBADMSG;
@@ -238,7 +238,7 @@ static int replace_failed_sockets(void)
 	struct builder b;
 
 	builder_init(&b, &image);
-	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_CONNECTION); i++) {
+	for (size_t i = 0; i < fastpath_count_connections(&image, FASTPATH_CONNECTION); i++) {
 		if (handover->fd[i] >= 0)
 			continue;
 		handover->fd[i] = builder_new_socket(is_ipv6(i));
@@ -265,11 +265,11 @@ int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_E
 	err = err ?: write_handover(dir);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot create %zu TCP sockets: %s%s",
-			 fastpath_count(&image, FASTPATH_CONNECTION), strerror(-err),
+			 fastpath_count_connections(&image, FASTPATH_CONNECTION), strerror(-err),
 			 err == -EMFILE ? "; raise the limit on open files of netd" : "");
 		return err;
 	}
-	if (work.next < fastpath_count(&image, FASTPATH_CONNECTION))
+	if (work.next < fastpath_count_connections(&image, FASTPATH_CONNECTION))
 		start_threads(1 + extra_threads());
 	return 0;
 }
@@ -279,7 +279,7 @@ static bool all_processes_installed(void)
 	size_t size = fastpath_handover_size(&image);
 	struct stat st;
 
-	for (size_t i = 0; i < fastpath_count(&image, FASTPATH_FD); i++)
+	for (size_t i = 0; i < fastpath_count_connections(&image, FASTPATH_FD); i++)
 		size += !image.fd[i].is_of_worker && (!i || image.fd[i].pid != image.fd[i - 1].pid);
 	return fstat(handover_file, &st) == 0 && (size_t)st.st_size == size;
 }
@@ -287,7 +287,7 @@ static bool all_processes_installed(void)
 static int release(struct builder *b, int fd, const struct fastpath_connection *c)
 {
 	if (connections == CKPT_TCP_IMAGES)
-		repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
+		tcp_repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
 		set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
 	close(fd);
@@ -310,7 +310,7 @@ int fastpath_restore_check(char error[CKPT_ERROR_MAX])
 }
 
 /* A reference that remained here would keep a connection open after the program has closed it. */
-void fastpath_activate(void)
+void fastpath_activate_sockets(void)
 {
 	if (!handover)
 		return;

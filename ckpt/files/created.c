@@ -41,7 +41,7 @@ void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file
 }
 
 /* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
-bool created_key_of(char key[CREATED_KEY_SIZE], int fd)
+bool created_file_key_of(char key[CREATED_KEY_SIZE], int fd)
 {
 	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
 	struct statfs fs;
@@ -57,12 +57,12 @@ bool created_key_of(char key[CREATED_KEY_SIZE], int fd)
 	return true;
 }
 
-bool created_is_listed(json_t *paths, const char *path, int fd)
+bool created_file_is_listed(json_t *paths, const char *path, int fd)
 {
 	const char *listed = field_string(paths, path);
 	char key[CREATED_KEY_SIZE];
 
-	return listed && created_key_of(key, fd) && strcmp(key, listed) == 0;
+	return listed && created_file_key_of(key, fd) && strcmp(key, listed) == 0;
 }
 
 /* The first process is skipped, because it can be PID 1 of a nested namespace. */
@@ -81,7 +81,7 @@ static bool send_request(int sock, const int *fds, int n)
 }
 
 /* json_loadfd() would read one byte per system call. */
-json_t *created_load(int fd)
+json_t *created_files_load(int fd)
 {
 	off_t size = lseek(fd, 0, SEEK_END);
 	_free_ char *text = size > 0 ? malloc((size_t)size) : NULL;
@@ -90,7 +90,7 @@ json_t *created_load(int fd)
 								: NULL;
 }
 
-bool created_store(int fd, json_t *value)
+bool created_files_store(int fd, json_t *value)
 {
 	_free_ char *text = json_dumps(value, JSON_COMPACT);
 
@@ -111,7 +111,7 @@ static json_t *ask(int sock)
 	do
 		n = sent ? poll(&(struct pollfd){.fd = done}, 1, ANSWER_MS) : 0;
 	while (n < 0 && errno == EINTR);
-	return n > 0 ? created_load(answer) : NULL;
+	return n > 0 ? created_files_load(answer) : NULL;
 }
 
 /*
@@ -125,7 +125,7 @@ static bool is_known_empty(const struct created_shared *s)
 	return poll(stages, sizeof(stages) / sizeof(*stages), 0) == 0 && s->empty;
 }
 
-struct created created_read(const pid_t *pids)
+struct created created_files_read(const pid_t *pids)
 {
 	struct created c = {.since_ns = INT64_MAX, .incomplete = true};
 	_close_ int sock = -1;
@@ -134,7 +134,7 @@ struct created created_read(const pid_t *pids)
 	if (created_shared && is_known_empty(created_shared))
 		return (struct created){.since_ns = created_shared->since_ns};
 	if (!created_shared)
-		sock = fds_get(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
+		sock = fds_duplicate(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
 	answer = ask(created_shared ? CREATED_REQUEST_FD : sock);
 	if (answer)
 		c = (struct created){field_int(answer, "since"),
@@ -144,16 +144,16 @@ struct created created_read(const pid_t *pids)
 	return c;
 }
 
-void created_add(json_t *paths)
+void created_files_add(json_t *paths)
 {
 	_close_ int list = created_shared && json_array_size(paths) ? memfd_create("created", MFD_CLOEXEC)
 								    : -1;
 
-	if (list >= 0 && created_store(list, paths))
+	if (list >= 0 && created_files_store(list, paths))
 		send_request(CREATED_REQUEST_FD, &list, 1);
 }
 
-const char *created_app(void)
+const char *created_files_app_name(void)
 {
 	return created_shared ? created_shared->app : "";
 }

@@ -32,14 +32,14 @@ struct created {
 };
 
 /* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */
-struct created created_read(const pid_t *pids);
+struct created created_files_read(const pid_t *pids);
 
 /* Returns true if `fd` is the file that is listed under `path`, and not a later one with the same name. */
-bool created_is_listed(json_t *paths, const char *path, int fd);
+bool created_file_is_listed(json_t *paths, const char *path, int fd);
 
 /* In a worker, adds the paths in the array to the list, without waiting. */
-void created_add(json_t *paths);
+void created_files_add(json_t *paths);
 /* In a worker, returns the name of the application. Elsewhere, returns "". */
-const char *created_app(void);
+const char *created_files_app_name(void);
 
 #endif

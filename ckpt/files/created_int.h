@@ -34,10 +34,10 @@ extern struct created_shared *created_shared; /* NULL outside PID 1 and the work
 #define CREATED_KEY_SIZE (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
 
 void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h);
-bool created_key_of(char key[CREATED_KEY_SIZE], int fd);
+bool created_file_key_of(char key[CREATED_KEY_SIZE], int fd);
 
 /* Read or write one JSON value as the whole content of a memfd. */
-json_t *created_load(int fd);
-bool created_store(int fd, json_t *value);
+json_t *created_files_load(int fd);
+bool created_files_store(int fd, json_t *value);
 
 #endif

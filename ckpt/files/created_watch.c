@@ -74,7 +74,7 @@ static bool watch_directory(int fd, const char *path)
 		return false;
 	if (whole_root(&fs.f_fsid))
 		return true;
-	return created_key_of(key, fd) &&
+	return created_file_key_of(key, fd) &&
 	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) == 0 &&
 	       json_object_set_new(list.dirs, key, json_string(path)) == 0;
 }
@@ -163,7 +163,7 @@ static void prune(void)
 /* CRIU runs in the same namespace, and its files belong to the node. */
 static bool is_tracked_place(const char *path)
 {
-	return runfiles_place(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
+	return runfiles_relative_path(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
 	       strncmp(path, "/run/criu", 9) != 0;
 }
 
@@ -177,7 +177,7 @@ static bool add_path(const char *path, const char *expected)
 	_close_ int above = safe_path_above(path, &last, false);
 	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	char key[CREATED_KEY_SIZE];
-	bool known = fd >= 0 && created_key_of(key, fd);
+	bool known = fd >= 0 && created_file_key_of(key, fd);
 
 	if (fd < 0 || (known && expected && strcmp(key, expected) != 0))
 		return false;
@@ -194,7 +194,7 @@ static void add_entries(const char *path, int depth)
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
 	int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *d = fd >= 0 && created_is_listed(list.paths, path, fd) ? fdopendir(fd) : NULL;
+	DIR *d = fd >= 0 && created_file_is_listed(list.paths, path, fd) ? fdopendir(fd) : NULL;
 	_free_ char *entry = malloc(PATH_MAX);
 	struct dirent *e;
 
@@ -322,7 +322,7 @@ static void add_restored(const char *path)
 
 static void add_requested(int from)
 {
-	json_t *paths = created_load(from), *path;
+	json_t *paths = created_files_load(from), *path;
 	size_t i;
 
 	json_array_foreach(paths, i, path) add_restored(json_string_value(path));
@@ -337,7 +337,7 @@ static void answer(int to)
 	prune();
 	o = json_pack("{sI sO sb}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
 		      "incomplete", list.incomplete || !current);
-	created_store(to, o);
+	created_files_store(to, o);
 	json_decref(o);
 }
 

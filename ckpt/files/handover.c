@@ -48,7 +48,7 @@ static bool is_exclusive(json_t *dirs, const char *path)
 	return false;
 }
 
-void handover_omit(json_t *dirs, json_t *files)
+void handover_omit_locks(json_t *dirs, json_t *files)
 {
 	const char *path;
 	json_t *file;
@@ -81,7 +81,7 @@ static int put_selected(FILE *to, const void *unused)
 	return fwrite(selected.lock, sizeof(*selected.lock), selected.n, to) == selected.n ? 0 : -EIO;
 }
 
-int handover_select(json_t *dirs, const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int handover_select_locks(json_t *dirs, const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ struct task_lock *all = NULL;
@@ -110,8 +110,9 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat st;
-	const int err = fd < 0 || fstat(fd, &st) < 0 || (!app_volume_is(st.st_dev) && syncfs(fd) < 0) ? -errno
-												      : 0;
+	const int err = fd < 0 || fstat(fd, &st) < 0 || (!app_volume_contains(st.st_dev) && syncfs(fd) < 0)
+				? -errno
+				: 0;
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "--exclusive %.800s: cannot write back the cached data: %s",
@@ -119,7 +120,7 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int handover_write_back(json_t *dirs, char error[CKPT_ERROR_MAX])
+int handover_flush_files(json_t *dirs, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
@@ -128,9 +129,9 @@ int handover_write_back(json_t *dirs, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int handover_release(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
+int handover_release_locks(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
 {
-	int err = handover_write_back(dirs, error);
+	int err = handover_flush_files(dirs, error);
 
 	if (err)
 		return err;
@@ -172,14 +173,14 @@ static int take_back(pid_t pid, const struct task_lock *lock, int64_t deadline)
 		return err;
 	while ((err = task_lock_set(&r, lock, lock->type)) == -EAGAIN && monotonic_ms() < deadline)
 		usleep(STEP_US);
-	late = remote_end(&r);
+	late = remote_detach(&r);
 	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
 	if (ptrace(PTRACE_DETACH, pid, 0L, 0L) < 0)
 		waitpid(pid, NULL, __WALL);
 	return err ?: late;
 }
 
-int handover_take_back(char error[CKPT_ERROR_MAX])
+int handover_reacquire_locks(char error[CKPT_ERROR_MAX])
 {
 	const int64_t deadline = monotonic_ms() + CONFLICT_MS;
 	char path[PATH_MAX];

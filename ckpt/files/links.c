@@ -46,14 +46,15 @@ void check_link(void *arg, const struct ckpt_file *f)
 	char name[PATH_MAX], stored[PATH_MAX];
 
 	snprintf(name, sizeof(name), "%s", f->name);
-	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !check_cut_deleted(name))
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !check_strip_deleted_suffix(name))
 		return;
 	if (image_in_overlay(name)) /* the image keeps its link, and CRIU cannot add another */
-		check_refuse(arg, f->pid, f->fd, name,
-			     "this file of the image was deleted or replaced while the program was using it",
-			     "make the program close it, or change the file before the program starts");
+		check_add_refusal(
+			arg, f->pid, f->fd, name,
+			"this file of the image was deleted or replaced while the program was using it",
+			"make the program close it, or change the file before the program starts");
 	else if (!is_safe(image_node_path(name, stored)))
-		check_refuse(
+		check_add_refusal(
 			arg, f->pid, f->fd, name,
 			"this deleted file has other hard links, and its former directory is writable by "
 			"users other than root",
@@ -62,7 +63,7 @@ void check_link(void *arg, const struct ckpt_file *f)
 
 void check_links(struct check *c)
 {
-	files_each(c->pids, check_link, c);
+	files_for_each(c->pids, check_link, c);
 }
 
 /* ---- links left by a killed CRIU ---- */
@@ -93,7 +94,7 @@ static void remove_links(DIR *d)
 
 static DIR *open_inside(pid_t pid, const char *dir)
 {
-	int fd = files_open_inside(pid, dir, O_RDONLY | O_DIRECTORY);
+	int fd = files_open_in_app_root(pid, dir, O_RDONLY | O_DIRECTORY);
 
 	return fd < 0 ? NULL : fdopendir(fd);
 }
@@ -104,7 +105,7 @@ static void clean_parent_dir(struct left *l, const char *link)
 	DIR *d = NULL;
 
 	snprintf(name, sizeof(name), "%s", link);
-	if (!check_cut_deleted(name))
+	if (!check_strip_deleted_suffix(name))
 		return;
 	while (!d) {
 		*strrchr(name, '/') = '\0';
@@ -130,5 +131,5 @@ void ckpt_links_remove(const pid_t *pids, char *const *data)
 	struct left l = {.data = data};
 
 	if (data && *data)
-		fds_each(pids, clean_for_fd, &l);
+		fds_for_each(pids, clean_for_fd, &l);
 }

@@ -23,7 +23,7 @@ struct locks {
  */
 static bool correct_fd(pid_t pid, struct task_lock *locks, size_t n)
 {
-	_close_ int fd = fds_get(&(struct ckpt_fd){.pid = pid, .fd = locks->fd});
+	_close_ int fd = fds_duplicate(&(struct ckpt_fd){.pid = pid, .fd = locks->fd});
 	_procfs_ struct procfs info = {0};
 	struct file_lock listed;
 	bool any = false;
@@ -74,7 +74,7 @@ static int put_locks(FILE *to, const void *arg)
 		rpc_put_int(&m, LOCK_FD, (uint64_t)l->fd);
 		rpc_put_int(&m, LOCK_START, (uint64_t)l->start);
 		rpc_put_int(&m, LOCK_LENGTH, (uint64_t)l->length);
-		err = criu_image_put(to, m.data, m.len);
+		err = criu_image_put_entry(to, m.data, m.len);
 	}
 	return err;
 }

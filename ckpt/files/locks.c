@@ -60,7 +60,7 @@ void check_lease(struct check *c, const struct ckpt_fd *f)
 
 	while (info && fgets(line, sizeof(line), info))
 		if (strncmp(line, "lock:", 5) == 0 && strstr(line, "LEASE"))
-			check_refuse_fd(
+			check_add_fd_refusal(
 				c, f, "a file lease (F_SETLEASE) cannot be migrated",
 				"restart the application without --calls all; it then runs without leases");
 	if (info)
@@ -132,8 +132,8 @@ static void index_messages(struct index *index, struct rpc_reader messages, unsi
 	struct rpc_reader m;
 
 	index->n = 0;
-	while (criu_image_next(&messages, &m) > 0) {
-		struct known k = {criu_field(m, number).value, criu_field(m, file).value, m};
+	while (criu_image_next_entry(&messages, &m) > 0) {
+		struct known k = {criu_read_field(m, number).value, criu_read_field(m, file).value, m};
 
 		index->list = grow(index->list, &index->size, index->n * sizeof(k), sizeof(k));
 		index->list[index->n++] = k;
@@ -164,9 +164,10 @@ static void open_process(struct opened *o, uint64_t pid)
 	o->pid = pid;
 	o->fds.n = 0;
 	snprintf(image, sizeof(image), "ids-%u.img", (unsigned int)pid);
-	if (image_open(&ids, o->dir, image, CRIU_IMAGE_IDS) < 0 || criu_image_next(&ids.messages, &m) <= 0)
+	if (image_open(&ids, o->dir, image, CRIU_IMAGE_IDS) < 0 ||
+	    criu_image_next_entry(&ids.messages, &m) <= 0)
 		return;
-	snprintf(image, sizeof(image), "fdinfo-%u.img", (unsigned int)criu_field(m, IDS_FILES).value);
+	snprintf(image, sizeof(image), "fdinfo-%u.img", (unsigned int)criu_read_field(m, IDS_FILES).value);
 	if (image_open(&fds, o->dir, image, CRIU_IMAGE_FDINFO) == 0)
 		index_messages(&o->fds, fds.messages, FD_NUMBER, FD_ID);
 }
@@ -180,7 +181,7 @@ static bool name_of(struct opened *o, uint64_t pid, uint64_t fd, char name[PATH_
 	open_process(o, pid);
 	k = find(&o->fds, fd);
 	k = k ? find(&o->files, k->file) : NULL;
-	text = k ? criu_field(criu_field(k->entry, ENTRY_FILE).bytes, FILE_NAME).bytes
+	text = k ? criu_read_field(criu_read_field(k->entry, ENTRY_FILE).bytes, FILE_NAME).bytes
 		 : (struct rpc_reader){0};
 	return text.at && snprintf(name, PATH_MAX, "%.*s", (int)(text.end - text.at), text.at) < PATH_MAX;
 }
@@ -197,7 +198,7 @@ static int defer_locks(int dir, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_check_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_(opened_free) struct opened o = {.dir = dir};
@@ -213,13 +214,14 @@ int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 	    image_open(&o.files_image, dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES) < 0)
 		return 0;
 	index_messages(&o.files, o.files_image.messages, ENTRY_ID, ENTRY_ID);
-	while (criu_image_next(&locks.messages, &m) > 0) {
-		struct file_lock l = {.whole = criu_field(m, LOCK_KIND).value & LOCK_KIND_FLOCK,
-				      .write = criu_field(m, LOCK_TYPE).value == F_WRLCK,
-				      .start = (int64_t)criu_field(m, LOCK_START).value,
-				      .len = (int64_t)criu_field(m, LOCK_LENGTH).value};
+	while (criu_image_next_entry(&locks.messages, &m) > 0) {
+		struct file_lock l = {.whole = criu_read_field(m, LOCK_KIND).value & LOCK_KIND_FLOCK,
+				      .write = criu_read_field(m, LOCK_TYPE).value == F_WRLCK,
+				      .start = (int64_t)criu_read_field(m, LOCK_START).value,
+				      .len = (int64_t)criu_read_field(m, LOCK_LENGTH).value};
 
-		if (!name_of(&o, criu_field(m, LOCK_PID).value, criu_field(m, LOCK_FD).value, name) ||
+		if (!name_of(&o, criu_read_field(m, LOCK_PID).value, criu_read_field(m, LOCK_FD).value,
+			     name) ||
 		    !file_lock_taken(name, &l))
 			continue;
 		snprintf(error, CKPT_ERROR_MAX,

@@ -89,7 +89,7 @@ static void compare_mounts(struct check *c, pid_t pid)
 		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path))
 			continue;
 		if (!check_in_data_dirs(c->data, path)) /* check_mounts() reports those */
-			check_refuse(c, pid, -1, path, OWN_MOUNT, REMEDY);
+			check_add_refusal(c, pid, -1, path, OWN_MOUNT, REMEDY);
 	}
 	json_decref(node);
 	json_decref(app);
@@ -116,9 +116,9 @@ static bool has_own_proc(pid_t pid)
 
 static void refuse_unmounted(struct check *c, const char *path)
 {
-	check_refuse(c, *c->pids, -1, path,
-		     "the program has unmounted or covered this file system, which a migration needs",
-		     "make the program leave it mounted, or restart the application on the target node");
+	check_add_refusal(c, *c->pids, -1, path,
+			  "the program has unmounted or covered this file system, which a migration needs",
+			  "make the program leave it mounted, or restart the application on the target node");
 }
 
 /* The dump runs in the application's mount namespace, where it also writes the images. */
@@ -137,7 +137,7 @@ static void check_needed_mounts(struct check *c)
 		refuse_unmounted(c, CKPT_SHM); /* the node's objects would be copied */
 }
 
-void check_own_mounts(struct check *c)
+void check_app_mounts(struct check *c)
 {
 	if (image_root.file) /* the program lacks the capability to mount */
 		return;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The owners of the processes' open files, as saved by ckpt_check_frozen(). See owners.c. */
+/* The owners of the processes' open files, as saved by ckpt_check_frozen_app(). See owners.c. */
 #ifndef SSI_CKPT_OWNERS_H
 #define SSI_CKPT_OWNERS_H
 

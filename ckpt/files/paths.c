@@ -72,20 +72,21 @@ static char *text_of(struct rpc_reader r)
 
 static void add(struct names *names, struct rpc_reader entry)
 {
-	struct rpc_reader file = criu_field(entry, ENTRY_FILE).bytes,
-			  sock = criu_field(entry, ENTRY_UNIX).bytes;
-	uint64_t flags = criu_field(file, FILE_FLAGS).value;
-	struct name n = {.id = criu_field(entry, ENTRY_ID).value,
-			 .file = criu_field(criu_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
-			 .is_socket = sock.at,
-			 .external = criu_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL,
-			 .owner = (uid_t)criu_field(criu_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
-			 .writes = flags & O_ACCMODE,
-			 .mode = (uint32_t)criu_field(file, FILE_MODE).value,
-			 .text = criu_file_name(entry)};
+	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
+			  sock = criu_read_field(entry, ENTRY_UNIX).bytes;
+	uint64_t flags = criu_read_field(file, FILE_FLAGS).value;
+	struct name n = {
+		.id = criu_read_field(entry, ENTRY_ID).value,
+		.file = criu_read_field(criu_read_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
+		.is_socket = sock.at,
+		.external = criu_read_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL,
+		.owner = (uid_t)criu_read_field(criu_read_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
+		.writes = flags & O_ACCMODE,
+		.mode = (uint32_t)criu_read_field(file, FILE_MODE).value,
+		.text = criu_file_name(entry)};
 
 	if (!n.text && file.at) /* an external file has a key instead of a path */
-		n.text = text_of(criu_field(file, FILE_NAME).bytes);
+		n.text = text_of(criu_read_field(file, FILE_NAME).bytes);
 	if (!n.text && !n.file)
 		return;
 	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text && files_is_log(n.text);
@@ -124,7 +125,7 @@ static int each_message(struct names *names, const char *image, uint32_t kind,
 
 	file = (struct rpc_reader){data, data + size};
 	err = err ?: criu_image_begin(&file, kind);
-	while (!err && (err = criu_image_next(&file, &message)) > 0) {
+	while (!err && (err = criu_image_next_entry(&file, &message)) > 0) {
 		fn(arg, message);
 		err = 0;
 	}
@@ -602,14 +603,14 @@ static void verify_fd(void *arg, struct rpc_reader m)
 {
 	char in[32];
 
-	snprintf(in, sizeof(in), "fd/%d", (int)criu_field(m, FD_NUMBER).value);
-	verify_link(arg, criu_field(m, FD_ID).value, in);
+	snprintf(in, sizeof(in), "fd/%d", (int)criu_read_field(m, FD_NUMBER).value);
+	verify_link(arg, criu_read_field(m, FD_ID).value, in);
 }
 
 static void verify_cwd_and_root(void *arg, struct rpc_reader m)
 {
-	verify_link(arg, criu_field(m, FS_CWD).value, "cwd");
-	verify_link(arg, criu_field(m, FS_ROOT).value, "root");
+	verify_link(arg, criu_read_field(m, FS_CWD).value, "cwd");
+	verify_link(arg, criu_read_field(m, FS_ROOT).value, "root");
 }
 
 /*
@@ -628,8 +629,8 @@ static void mapped_at(struct opened *o, uint64_t address, char link[96])
 
 static void verify_mapping(struct opened *o, struct rpc_reader m)
 {
-	const struct name *n = criu_field(m, MAPPING_STATUS).value & STATUS_FILE
-				       ? untrusted_name(o, criu_field(m, MAPPING_FILE).value)
+	const struct name *n = criu_read_field(m, MAPPING_STATUS).value & STATUS_FILE
+				       ? untrusted_name(o, criu_read_field(m, MAPPING_FILE).value)
 				       : NULL;
 	char link[96];
 
@@ -639,7 +640,7 @@ static void verify_mapping(struct opened *o, struct rpc_reader m)
 		o->maps = procfs_open(o->pid, "maps");
 	if (!o->maps.file)
 		return;
-	mapped_at(o, criu_field(m, MAPPING_START).value, link);
+	mapped_at(o, criu_read_field(m, MAPPING_START).value, link);
 	compare(o, n, link);
 }
 
@@ -647,14 +648,14 @@ static void verify_mappings(void *arg, struct rpc_reader mm)
 {
 	struct rpc_field f;
 
-	while (rpc_next(&mm, &f) > 0)
+	while (rpc_next_field(&mm, &f) > 0)
 		if (f.number == MM_MAPPING)
 			verify_mapping(arg, f.bytes);
 }
 
 static void take_id(void *arg, struct rpc_reader m)
 {
-	*(uint64_t *)arg = criu_field(m, IDS_FILES).value;
+	*(uint64_t *)arg = criu_read_field(m, IDS_FILES).value;
 }
 
 static int verify_process(struct opened *o, pid_t pid)

@@ -26,7 +26,8 @@ int ckpt_logs_save(const pid_t *pids, char *const *data, const char *images);
  * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
  * that a user can tamper with.
  */
-int ckpt_check_frozen(const pid_t *pids, char *const *data, const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *images,
+			  char error[CKPT_ERROR_MAX]);
 /*
  * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
  * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
@@ -40,7 +41,7 @@ void ckpt_links_remove(const pid_t *pids, char *const *data);
  * file on the node at any time.
  *
  * ckpt_names_check() runs before the restore. It replaces the paths in the images with symlink-free ones,
- * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_nofollow()
+ * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_set_nofollow()
  * disables symlink resolution in the application's mount namespace until the processes resume.
  * ckpt_names_verify() checks that the restored, still stopped processes have the expected files with the
  * expected owners.
@@ -49,15 +50,15 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 /* Replaces each allocated path of a NULL-terminated list in the same way. */
 int ckpt_names_resolve(const char *images, char *const *data, json_t *program, char **paths,
 		       char error[CKPT_ERROR_MAX]);
-int ckpt_nofollow(bool on);
+int ckpt_set_nofollow(bool on);
 int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */
 #define CKPT_LOCKED "another process holds the lock on the target node"
-int ckpt_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_check_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
 
 /*
  * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
- * directories (runfiles.c). ckpt_check_frozen() saves them with the images.
+ * directories (runfiles.c). ckpt_check_frozen_app() saves them with the images.
  *
  * ckpt_runfiles_make() creates the missing ones on the target, and made_files_undo() in
  * lib/appfiles/made_files.h reverts that. It returns -EEXIST if another program uses a path or, before

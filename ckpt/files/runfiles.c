@@ -34,7 +34,7 @@
 #define SECOND	 1000000000LL /* ns */
 #define SLACK_NS 20000000     /* file timestamps lag behind the clock */
 
-const char *runfiles_place(const char *path)
+const char *runfiles_relative_path(const char *path)
 {
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
@@ -57,7 +57,7 @@ bool runfiles_stat(const char *path, struct stat *in, struct stat *st)
 
 void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
 {
-	const char *at = runfiles_place(path);
+	const char *at = runfiles_relative_path(path);
 	char dir[PATH_MAX];
 	struct stat in, st;
 
@@ -95,7 +95,7 @@ static bool created_since(int fd, const char *path, const struct created *c)
 	int64_t slack = c->incomplete || json_object_get(c->paths, path) ? SLACK_NS : 0;
 	struct made_mark m;
 
-	return runfiles_born(fd) >= c->since_ns - slack ||
+	return runfiles_birth_time(fd) >= c->since_ns - slack ||
 	       (made_mark_read_fd(fd, &m) && m.since >= c->since_ns);
 }
 
@@ -106,7 +106,7 @@ int runfiles_find(const char *path, const struct stat *st, uid_t user, const str
 	_close_ int above = -1, fd = -1;
 	struct stat there;
 
-	if (!runfiles_place(path) || st->st_uid != user || st->st_nlink != 1 ||
+	if (!runfiles_relative_path(path) || st->st_uid != user || st->st_nlink != 1 ||
 	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return -1;
 	above = safe_path_above(path, &last, false);
@@ -117,7 +117,7 @@ int runfiles_find(const char *path, const struct stat *st, uid_t user, const str
 	return take_fd(fd);
 }
 
-bool runfiles_numbered(const char *path, pid_t pid)
+bool runfiles_is_named_after_pid(const char *path, pid_t pid)
 {
 	const char *last = strrchr(path, '/') + 1;
 	size_t digits = strspn(last, "0123456789");
@@ -173,7 +173,7 @@ static json_t *describe(const struct runfiles *b, const struct ckpt_file *f, int
 {
 	return json_pack("{si si si si sI sI sI sI sI}", "mode", (int)f->st.st_mode, "uid", (int)f->st.st_uid,
 			 "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
-			 (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_born(fd), "at",
+			 (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_birth_time(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
 			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec));
 }
@@ -191,11 +191,11 @@ static void put_found(struct runfiles *b, const struct ckpt_file *f, int fd, con
 	json_t *o = describe(b, f, fd, in);
 	int err;
 
-	json_object_set_new(o, "numbered", json_boolean(runfiles_numbered(f->name, f->pid)));
+	json_object_set_new(o, "numbered", json_boolean(runfiles_is_named_after_pid(f->name, f->pid)));
 	put_entry(b, f->name, o);
 	if (!S_ISREG(f->st.st_mode))
 		return;
-	made_app_set(fd, created_app());
+	made_app_set(fd, created_files_app_name());
 	err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
 	if (err)
 		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
@@ -224,7 +224,7 @@ static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int
 		return "this temporary file is not migrated, because it could not be copied";
 	}
 	if (own && S_ISREG(f->st.st_mode))
-		made_app_set(fd, created_app());
+		made_app_set(fd, created_files_app_name());
 	json_object_set_new(o, "closed", json_true());
 	if (!own)
 		json_object_set_new(o, "keep", json_true());
@@ -232,7 +232,7 @@ static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int
 	return NULL;
 }
 
-void runfiles_put_closed(struct runfiles *b, struct check *c)
+void runfiles_add_closed_file(struct runfiles *b, struct check *c)
 {
 	runfiles_each_created(b, c, put_closed);
 }
@@ -242,14 +242,15 @@ void runfiles_put_closed(struct runfiles *b, struct check *c)
  * the node would add to the freeze. A file that another process has opened since the check is left in place for
  * that process (ckpt_runfiles_leave()).
  */
-void runfiles_put(struct runfiles *b, const struct ckpt_file *f)
+void runfiles_add_open_file(struct runfiles *b, const struct ckpt_file *f)
 {
 	struct stat in;
 	_close_ int fd = -1;
 	json_t *key;
 
-	if (!runfiles_place(f->name) || f->st.st_uid != f->user || *b->wrong || S_ISDIR(f->st.st_mode) ||
-	    json_object_get(b->list, f->name) || check_in_data_dirs(b->data, f->name))
+	if (!runfiles_relative_path(f->name) || f->st.st_uid != f->user || *b->wrong ||
+	    S_ISDIR(f->st.st_mode) || json_object_get(b->list, f->name) ||
+	    check_in_data_dirs(b->data, f->name))
 		return;
 	fd = runfiles_find(f->name, &f->st, f->user, &b->created, &in);
 	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
@@ -274,7 +275,7 @@ static int write_list(const struct runfiles *b, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX])
+int runfiles_finish_list(struct runfiles *b, char error[CKPT_ERROR_MAX])
 {
 	int err = error ? write_list(b, error) : 0;
 

@@ -27,7 +27,7 @@
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
  * Otherwise returns NULL.
  */
-const char *runfiles_place(const char *path);
+const char *runfiles_relative_path(const char *path);
 
 /*
  * Returns true if the file is on a node-local file system. A file on shared storage already exists on the
@@ -51,7 +51,7 @@ void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg);
 void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid);
 
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
-static inline int64_t runfiles_born(int fd)
+static inline int64_t runfiles_birth_time(int fd)
 {
 	struct statx sx;
 
@@ -69,21 +69,21 @@ int runfiles_find(const char *path, const struct stat *st, uid_t user, const str
 		  struct stat *in);
 
 /*
- * In a ckpt_files() list, removes "made" from the files that processes other than `pids` also use
+ * In a ckpt_list_needed_files() list, removes "made" from the files that processes other than `pids` also use
  * (runfiles_in_use.c).
  */
-void runfiles_alone(json_t *files, const pid_t *pids);
+void runfiles_unmark_shared(json_t *files, const pid_t *pids);
 
 /*
  * Returns true if the file is named after the process's PID in its own namespace, optionally followed by
  * .1, .2, and so on.
  */
-bool runfiles_numbered(const char *path, pid_t pid);
+bool runfiles_is_named_after_pid(const char *path, pid_t pid);
 
 /*
  * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
- * are none. All pointers are borrowed except `list` and `created`, which runfiles_end() releases.
- * runfiles_end() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
+ * are none. All pointers are borrowed except `list` and `created`, which runfiles_finish_list() releases.
+ * runfiles_finish_list() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
 struct runfiles {
 	char *const *data; /* data directories, which are migrated separately */
@@ -94,10 +94,10 @@ struct runfiles {
 	off_t bytes;
 	char wrong[256]; /* error message, or "" */
 };
-void runfiles_put(struct runfiles *b, const struct ckpt_file *f);
-/* Call after runfiles_put() has seen every open file. Adds notes to `c` for the files that stay behind. */
-void runfiles_put_closed(struct runfiles *b, struct check *c);
-int runfiles_end(struct runfiles *b, char error[CKPT_ERROR_MAX]);
+void runfiles_add_open_file(struct runfiles *b, const struct ckpt_file *f);
+/* Call after runfiles_add_open_file() has seen every open file. Adds notes to `c` for the files that stay behind. */
+void runfiles_add_closed_file(struct runfiles *b, struct check *c);
+int runfiles_finish_list(struct runfiles *b, char error[CKPT_ERROR_MAX]);
 
 /*
  * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd`
@@ -111,6 +111,6 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
  * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
  * migrate. The caller frees it.
  */
-json_t *runfiles_survey(struct check *c);
+json_t *runfiles_survey_before_freeze(struct check *c);
 
 #endif

@@ -113,24 +113,25 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 
 		if (json_object_get(json_object_get(b->list, path), "inode") ||
 		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0 ||
-		    !created_is_listed(b->created.paths, path, fd))
+		    !created_file_is_listed(b->created.paths, path, fd))
 			continue;
 		if (is_own_user(owners, c->pids, f.st.st_uid))
 			why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
 		else
 			why = "this temporary file is not migrated, because another user owns it";
 		if (why)
-			check_note(c, 0, -1, path, why, USE_DATA);
+			check_add_note(c, 0, -1, path, why, USE_DATA);
 		else
 			files++;
 	}
 	json_decref(owners);
 	if (b->created.incomplete)
-		check_note(c, 0, -1, "",
-			   "temporary files that the application has closed may not be migrated, because not "
-			   "all of "
-			   "them could be tracked",
-			   USE_DATA);
+		check_add_note(
+			c, 0, -1, "",
+			"temporary files that the application has closed may not be migrated, because not "
+			"all of "
+			"them could be tracked",
+			USE_DATA);
 }
 
 static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
@@ -142,9 +143,9 @@ static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int
 	return NULL;
 }
 
-json_t *runfiles_survey(struct check *c)
+json_t *runfiles_survey_before_freeze(struct check *c)
 {
-	struct runfiles b = {.data = c->data, .list = json_object(), .created = created_read(c->pids)};
+	struct runfiles b = {.data = c->data, .list = json_object(), .created = created_files_read(c->pids)};
 
 	runfiles_each_created(&b, c, count_file);
 	json_decref(b.created.paths);

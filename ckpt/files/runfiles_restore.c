@@ -43,7 +43,7 @@ struct how {
 	const char *text; /* content of a PID or lock file, otherwise NULL */
 	const char *link; /* target of a symlink, otherwise NULL */
 	bool closed;	  /* no process has the file open */
-	bool numbered;	  /* see runfiles_numbered() */
+	bool numbered;	  /* see runfiles_is_named_after_pid() */
 	json_int_t inode, born, at, size, written;
 };
 
@@ -270,8 +270,8 @@ static bool is_original_file(int fd, const struct stat *st, const struct how *h)
 {
 	struct made_mark m;
 
-	return ((ino_t)h->inode == st->st_ino && h->born == runfiles_born(fd)) ||
-	       (h->inode && made_app_is_fd(fd, created_app())) ||
+	return ((ino_t)h->inode == st->st_ino && h->born == runfiles_birth_time(fd)) ||
+	       (h->inode && made_app_is_fd(fd, created_files_app_name())) ||
 	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
 }
 
@@ -342,7 +342,7 @@ static bool take_over(const struct making *m, const char *name, int above, const
 	if (found == FOUND_OTHER)
 		return false;
 	if (found == FOUND_OURS) {
-		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_app())))
+		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_files_app_name())))
 			return false;
 		if (!write_over(m, name, fd, &st, h))
 			return false;
@@ -377,7 +377,7 @@ static int create(struct making *m, const char *name, int above, const char *las
 		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
 	if (h->inode) {
 		made_mark_set(fd, (uint64_t)h->inode, h->born);
-		made_app_set(fd, created_app());
+		made_app_set(fd, created_files_app_name());
 	}
 	if (err || named)
 		return err;
@@ -585,7 +585,7 @@ int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
 		err = err ?: make_one(&m, name, how);
 	}
 	log_directories(&m);
-	created_add(m.files);
+	created_files_add(m.files);
 	if (m.renamed && fclose(m.renamed) != 0)
 		err = refuse(&m, images, strerror(errno));
 	close_fd(&m.contents);

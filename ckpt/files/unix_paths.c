@@ -63,13 +63,13 @@ static void seen_free(struct seen *s)
  */
 static bool read_socket_path(struct rpc_reader entry, struct seen *seen, struct place *p)
 {
-	struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
+	struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
 	_free_ char *name = sock.at ? criu_file_name(entry) : NULL;
 
-	if (!name || criu_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
+	if (!name || criu_read_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
 	    snprintf(p->path, sizeof(p->path), "%s", name) >= (int)sizeof(p->path) || is_seen(seen, name))
 		return false;
-	p->owner = (uid_t)criu_field(criu_field(sock, UNIX_PERMS).bytes, PERMS_UID).value;
+	p->owner = (uid_t)criu_read_field(criu_read_field(sock, UNIX_PERMS).bytes, PERMS_UID).value;
 	p->above = safe_path_above(p->path, &p->last, false);
 	if (p->above == -ELOOP)
 		p->above = safe_path_above_of(p->path, &p->last, p->owner);
@@ -89,7 +89,7 @@ static int each_socket_path(const char *images, int (*fn)(const struct place *p,
 
 	all = (struct rpc_reader){data, data + size};
 	err = err ?: criu_image_begin(&all, CRIU_IMAGE_FILES);
-	while (!err && (err = criu_image_next(&all, &entry)) > 0) {
+	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0) {
 		err = 0;
 		if (!read_socket_path(entry, &seen, &p))
 			continue;

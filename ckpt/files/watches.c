@@ -77,7 +77,7 @@ static bool resolve_watch(const char *line, char path[PATH_MAX])
 	if (n <= 0 || *path != '/')
 		return false;
 	path[n] = '\0';
-	if (check_cut_deleted(path))
+	if (check_strip_deleted_suffix(path))
 		return false;
 	if (S_ISDIR(st.st_mode))
 		strcat(path, "/");
@@ -92,7 +92,7 @@ static struct procfs open_info(const struct ckpt_fd *f)
 	return procfs_open(f->pid, name);
 }
 
-void check_watched(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg)
+void check_for_each_watched_file(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg)
 {
 	_procfs_ struct procfs info = open_info(f);
 	char path[PATH_MAX];

@@ -320,15 +320,15 @@ static int ask_to_continue(struct transfer *t, const struct ckpt_gate *gate, enu
 		       : fail(t, -ECANCELED, "the image transfer was cancelled");
 }
 
-int ckpt_send(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress, void *arg,
-	      char error[CKPT_ERROR_MAX])
+int ckpt_send_images(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress,
+		     void *arg, char error[CKPT_ERROR_MAX])
 {
 	/* Closing this takes milliseconds, so it stays open until the transfer is complete. */
 	_close_ int watch = gate ? inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1;
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {.fd = fd,
 			     .buf = buf,
-			     .of = ckpt_dir_bytes(dir),
+			     .of = ckpt_dir_count_bytes(dir),
 			     .progress = progress,
 			     .arg = arg,
 			     .error = error};
@@ -460,8 +460,8 @@ static uint64_t free_space(int dir)
 	return vfs.f_blocks ? (uint64_t)vfs.f_bavail * vfs.f_frsize : UINT64_MAX;
 }
 
-int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
-	      char error[CKPT_ERROR_MAX])
+int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
+			char error[CKPT_ERROR_MAX])
 {
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {
@@ -562,7 +562,7 @@ void ckpt_dir_remove(const char *dir)
 		unlink(dir);
 }
 
-uint64_t ckpt_dir_bytes(const char *dir)
+uint64_t ckpt_dir_count_bytes(const char *dir)
 {
 	uint64_t bytes = 0;
 

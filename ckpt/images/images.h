@@ -25,8 +25,8 @@ int ckpt_dir_make(const char *dir);
  * Removes a directory with its files and pre-copy iterations. If `dir` is a symlink, removes only the link.
  */
 void ckpt_dir_remove(const char *dir);
-/* Returns the number of bytes that ckpt_send() would send. */
-uint64_t ckpt_dir_bytes(const char *dir);
+/* Returns the number of bytes that ckpt_send_images() would send. */
+uint64_t ckpt_dir_count_bytes(const char *dir);
 
 /* ---- streaming ---- */
 
@@ -51,10 +51,10 @@ struct ckpt_gate {
  * `gate` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
  * -ECANCELED means that the gate refused.
  */
-int ckpt_send(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress, void *arg,
-	      char error[CKPT_ERROR_MAX]);
-int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
-	      char error[CKPT_ERROR_MAX]);
+int ckpt_send_images(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress,
+		     void *arg, char error[CKPT_ERROR_MAX]);
+int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
+			char error[CKPT_ERROR_MAX]);
 
 /* ---- pre-copy iterations ---- */
 
@@ -63,22 +63,22 @@ int ckpt_recv(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, ui
  * stored in DIR/1, DIR/2, and so on. Each is the parent of the next, and the last is the parent of the
  * final images in DIR, which are incomplete without them.
  */
-#define CKPT_PARENT "parent" /* symlink created by CRIU or ckpt_round_link() */
+#define CKPT_PARENT "parent" /* symlink created by CRIU or ckpt_round_link_parent() */
 /* Builds the path of an iteration's directory. Iteration 0 is DIR itself. */
 void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round);
 /*
  * Builds the relative parent path that CRIU needs for images in DIR or, if `inner` is set, in an
  * iteration's directory.
  */
-void ckpt_round_parent(char *out, size_t size, unsigned int before, bool inner);
+void ckpt_round_parent_path(char *out, size_t size, unsigned int before, bool inner);
 /* Returns true if the iteration has memory images and not just data directories. */
-bool ckpt_round_memory(const char *dir, unsigned int round);
+bool ckpt_round_has_memory(const char *dir, unsigned int round);
 /* Makes iteration `before` the parent of `round`. Returns 0 or -errno. */
-int ckpt_round_link(const char *dir, unsigned int round, unsigned int before);
+int ckpt_round_link_parent(const char *dir, unsigned int round, unsigned int before);
 /*
  * Truncates the bulk data of an iteration that has been sent. It can still be the parent of a dump, but not
  * of a restore.
  */
-void ckpt_round_blank(const char *dir, unsigned int round);
+void ckpt_round_blank_pages(const char *dir, unsigned int round);
 
 #endif

@@ -18,12 +18,12 @@ void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round
 		snprintf(out, size, "%s", dir);
 }
 
-void ckpt_round_parent(char *out, size_t size, unsigned int before, bool inner)
+void ckpt_round_parent_path(char *out, size_t size, unsigned int before, bool inner)
 {
 	snprintf(out, size, "%s%u", inner ? "../" : "", before);
 }
 
-bool ckpt_round_memory(const char *dir, unsigned int round)
+bool ckpt_round_has_memory(const char *dir, unsigned int round)
 {
 	char path[PATH_MAX], image[PATH_MAX + 16];
 
@@ -32,17 +32,17 @@ bool ckpt_round_memory(const char *dir, unsigned int round)
 	return round && access(image, F_OK) == 0;
 }
 
-int ckpt_round_link(const char *dir, unsigned int round, unsigned int before)
+int ckpt_round_link_parent(const char *dir, unsigned int round, unsigned int before)
 {
 	char path[PATH_MAX], link[PATH_MAX + sizeof(CKPT_PARENT)], parent[16];
 
 	ckpt_round_path(path, sizeof(path), dir, round);
-	ckpt_round_parent(parent, sizeof(parent), before, round != 0);
+	ckpt_round_parent_path(parent, sizeof(parent), before, round != 0);
 	snprintf(link, sizeof(link), "%s/" CKPT_PARENT, path);
 	return symlink(parent, link) < 0 ? -errno : 0;
 }
 
-void ckpt_round_blank(const char *dir, unsigned int round)
+void ckpt_round_blank_pages(const char *dir, unsigned int round)
 {
 	char path[PATH_MAX];
 

@@ -449,7 +449,7 @@ static int load_round(const char *from, const char *dir, unsigned int k, unsigne
 	if (in < 0 || out < 0)
 		return fail(error, -errno, "the checkpoint is incomplete: %s%s: %s", in < 0 ? there : here,
 			    of, strerror(errno));
-	if (ckpt_round_memory(dir, before) && ckpt_round_link(dir, k, before) < 0)
+	if (ckpt_round_has_memory(dir, before) && ckpt_round_link_parent(dir, k, before) < 0)
 		return fail(error, -EIO, "%s: cannot create a symbolic link in this directory", here);
 	return load_images(json_object_get(round, "images"), in, out, of, bytes, error);
 }

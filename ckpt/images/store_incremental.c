@@ -126,8 +126,8 @@ static int link_rounds(const char *before, const char *dir, json_t *rounds)
 		ckpt_round_path(from, sizeof(from), before, k < n ? k : 0);
 		ckpt_round_path(to, sizeof(to), dir, k);
 		err = link_images(from, to, json_object_get(json_array_get(rounds, k - 1), "images"));
-		if (!err && ckpt_round_memory(dir, k - 1))
-			err = ckpt_round_link(dir, k, k - 1);
+		if (!err && ckpt_round_has_memory(dir, k - 1))
+			err = ckpt_round_link_parent(dir, k, k - 1);
 	}
 	return err;
 }

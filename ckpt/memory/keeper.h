@@ -10,8 +10,8 @@
 #include <sys/types.h>
 
 /* Returns NULL on failure. Calls must not overlap. */
-struct keeper *keeper_begin(pid_t pid);
+struct keeper *memory_keeper_start(pid_t pid);
 /* Accepts NULL. The thread then frees the address space in the background. */
-void keeper_end(struct keeper *k);
+void memory_keeper_stop(struct keeper *k);
 
 #endif

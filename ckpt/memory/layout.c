@@ -31,7 +31,7 @@ struct preparation {
 
 static void begin_process(struct preparation *p, pid_t pid)
 {
-	const struct plan_entry *process = plan_process(p->plan, pid);
+	const struct plan_entry *process = plan_find_process(p->plan, pid);
 
 	p->pid = pid;
 	p->range = process ? process + 1 : NULL;
@@ -63,7 +63,7 @@ static void load_pagemap(struct preparation *p)
 		return;
 	}
 	file = (struct rpc_reader){p->pagemap, p->pagemap + size};
-	if (criu_image_begin(&file, CRIU_IMAGE_PAGEMAP) == 0 && criu_image_next(&file, &head) > 0)
+	if (criu_image_begin(&file, CRIU_IMAGE_PAGEMAP) == 0 && criu_image_next_entry(&file, &head) > 0)
 		p->unread = file;
 }
 
@@ -74,10 +74,10 @@ static bool read_extent(struct preparation *p)
 
 	if (!p->pagemap)
 		load_pagemap(p);
-	if (p->unread.at == p->unread.end || criu_image_next(&p->unread, &entry) <= 0)
+	if (p->unread.at == p->unread.end || criu_image_next_entry(&p->unread, &entry) <= 0)
 		return false;
-	pages = criu_field(entry, PAGEMAP_PAGES_64).value ?: criu_field(entry, PAGEMAP_PAGES).value;
-	p->data_start = criu_field(entry, PAGEMAP_ADDRESS).value;
+	pages = criu_read_field(entry, PAGEMAP_PAGES_64).value ?: criu_read_field(entry, PAGEMAP_PAGES).value;
+	p->data_start = criu_read_field(entry, PAGEMAP_ADDRESS).value;
 	p->data_end = p->data_start + pages * (uint64_t)getpagesize();
 	return true;
 }
@@ -181,7 +181,7 @@ static void prepare_run(void *arg, pid_t pid, struct mm_mapping *run, size_t n)
 		defer_locks(run, n);
 }
 
-int layout_prepare(struct layout *layout, int images, const struct plan *plan)
+int memory_layout_prepare(struct layout *layout, int images, const struct plan *plan)
 {
 	struct preparation p = {layout, plan, images, faccessat(images, TASKS_FILE, F_OK, 0) == 0,
 				overcommit_is_allowed()};

@@ -21,6 +21,6 @@ struct layout {
 };
 
 /* Changes the images before CRIU reads them. `plan` may be empty. Returns 0 or -errno. */
-int layout_prepare(struct layout *layout, int images, const struct plan *plan);
+int memory_layout_prepare(struct layout *layout, int images, const struct plan *plan);
 
 #endif

@@ -54,14 +54,14 @@ static void unlock(pthread_mutex_t **mutex)
 
 static struct mapper *lookup(pid_t pid)
 {
-	struct mapper **m = tfind(&pid, &by_pid, tracker_by_pid);
+	struct mapper **m = tfind(&pid, &by_pid, tracker_compare_pids);
 
 	return m ? *m : NULL;
 }
 
 static void close_mapper(struct mapper *m)
 {
-	keeper_end(m->keeper);
+	memory_keeper_stop(m->keeper);
 	close_fd(&m->pagemap);
 	close_fd(&m->maps);
 }
@@ -75,7 +75,7 @@ static struct mapper *add_mapper(struct mapper fresh, int uffd)
 		return NULL;
 	m->uffd = uffd;
 	m->next = mappers;
-	must(tsearch(m, &by_pid, tracker_by_pid));
+	must(tsearch(m, &by_pid, tracker_compare_pids));
 	return mappers = take_ptr(m);
 }
 
@@ -99,7 +99,7 @@ static bool adopt_child(pid_t pid, int uffd)
 
 	fresh.registered = registered_bytes(fresh.maps, fresh.pagemap);
 	if (fresh.registered && !tracker_borrows_memory(pid)) {
-		fresh.keeper = keeper_begin(pid);
+		fresh.keeper = memory_keeper_start(pid);
 		if (add_mapper(fresh, uffd))
 			return true;
 	}
@@ -216,7 +216,7 @@ static const struct mapper *add_attached(struct mapper *fresh, int uffd)
 
 	if (lookup(fresh->pid))
 		return NULL;
-	fresh->keeper = keeper_begin(fresh->pid);
+	fresh->keeper = memory_keeper_start(fresh->pid);
 	return add_mapper(*fresh, uffd);
 }
 
@@ -227,7 +227,7 @@ const struct mapper *mappers_attach(pid_t pid)
 	const struct mapper *m = NULL;
 	_close_ int uffd = -1;
 
-	if (fresh.pagemap >= 0 && start_thread() && protect_attach(pid, EVENTS, &fresh.uffd, 1))
+	if (fresh.pagemap >= 0 && start_thread() && write_protect_attach(pid, EVENTS, &fresh.uffd, 1))
 		m = add_attached(&fresh, uffd = fresh.uffd);
 	if (m)
 		take_fd(uffd);
@@ -248,7 +248,7 @@ bool mappers_exist(void)
 	return first_mapper();
 }
 
-bool mappers_is_headless(pid_t pid)
+bool mapper_lacks_main_thread(pid_t pid)
 {
 	const struct procfs_stat stat = procfs_stat(pid);
 
@@ -271,7 +271,7 @@ static void remove_mapper(struct mapper *m)
 	while (*link != m)
 		link = &(*link)->next;
 	*link = m->next;
-	tdelete(m, &by_pid, tracker_by_pid);
+	tdelete(m, &by_pid, tracker_compare_pids);
 	is_lost |= !pagemap_is_alive(m->pagemap); /* it had no keeper */
 	epoll_ctl(sources, EPOLL_CTL_DEL, m->uffd, NULL);
 	close(m->uffd);
@@ -294,8 +294,8 @@ void mappers_retire(void (*scan)(const struct mapper *m))
 
 		next = m->next;
 		/* The kernel withdraws the unread report of an munmap() if it kills the process. */
-		if (registered < m->registered || (has_ended && mappers_is_headless(m->pid)))
-			evidence_set_lost();
+		if (registered < m->registered || (has_ended && mapper_lacks_main_thread(m->pid)))
+			write_tracking_set_lost();
 		m->registered = registered;
 		if (!has_ended)
 			continue;
@@ -314,21 +314,21 @@ void mappers_end_forks(void)
 
 /* ---- the flag ---- */
 
-void evidence_set_lost(void)
+void write_tracking_set_lost(void)
 {
 	HOLD_LOCK();
 
 	is_lost = true;
 }
 
-bool evidence_is_lost(void)
+bool write_tracking_is_lost(void)
 {
 	HOLD_LOCK();
 
 	return is_lost;
 }
 
-bool evidence_take_lost(void)
+bool write_tracking_take_lost(void)
 {
 	HOLD_LOCK();
 	const bool was_lost = is_lost;

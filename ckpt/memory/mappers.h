@@ -28,14 +28,14 @@ const struct mapper *mappers_find(pid_t pid);
 const struct mapper *mappers_attach(pid_t pid);
 bool mappers_exist(void);
 /* Returns true if only the main thread has exited. /proc then shows no mappings, but the others can write. */
-bool mappers_is_headless(pid_t pid);
+bool mapper_lacks_main_thread(pid_t pid);
 /* Forgets the mappers whose processes have exited or called exec, after a last call of `scan` for each. */
 void mappers_retire(void (*scan)(const struct mapper *m));
 /* Call when all processes are stopped. A child that has not been found by now has ended unseen. */
 void mappers_end_forks(void);
 
-void evidence_set_lost(void);
-bool evidence_is_lost(void);
-bool evidence_take_lost(void); /* also clears the flag */
+void write_tracking_set_lost(void);
+bool write_tracking_is_lost(void);
+bool write_tracking_take_lost(void); /* also clears the flag */
 
 #endif

@@ -20,7 +20,7 @@ static struct mm_mapping parse_mapping(struct rpc_reader vma)
 	struct mm_settings settings;
 	struct rpc_field f;
 
-	while (rpc_next(&vma, &f) > 0)
+	while (rpc_next_field(&vma, &f) > 0)
 		if (f.number <= VMA_STATUS)
 			value[f.number] = f.value;
 	settings = (struct mm_settings){value[VMA_PROT], value[VMA_FLAGS]};
@@ -34,7 +34,7 @@ static int parse_mappings(struct rpc_reader mm, struct mm_mapping **list, size_t
 	size_t size = 0;
 	int more;
 
-	while ((more = rpc_next(&mm, &f)) > 0) {
+	while ((more = rpc_next_field(&mm, &f)) > 0) {
 		if (f.number != MM_VMA)
 			continue;
 		*list = grow(*list, &size, *n * sizeof(**list), sizeof(**list));
@@ -82,7 +82,7 @@ static int put_message(FILE *to, struct rpc_reader mm, const struct mm_mapping *
 	struct rpc_field f;
 	int err = 0;
 
-	for (const unsigned char *at = mm.at; !err && rpc_next(&mm, &f) > 0; at = mm.at) {
+	for (const unsigned char *at = mm.at; !err && rpc_next_field(&mm, &f) > 0; at = mm.at) {
 		const struct mm_mapping *m = f.number == MM_VMA ? next++ : NULL;
 
 		if (!m || !is_changed(m))
@@ -105,7 +105,7 @@ static int replace_image(int images, const char *name, struct rpc_reader mm, con
 	err = put_message(to, mm, list);
 	if (fclose(to) != 0)
 		return -ENOMEM;
-	return err ?: criu_image_replace_only(images, name, CRIU_IMAGE_MM, text, len);
+	return err ?: criu_image_replace_single_entry(images, name, CRIU_IMAGE_MM, text, len);
 }
 
 /* ---- all images ---- */
@@ -117,7 +117,7 @@ static int patch_image(int images, const char *name, mm_patch_fn *patch, void *a
 	struct rpc_reader mm;
 	bool changed = false;
 	size_t n = 0;
-	const int err = criu_image_only(images, name, CRIU_IMAGE_MM, &data, &mm)
+	const int err = criu_image_load_single_entry(images, name, CRIU_IMAGE_MM, &data, &mm)
 				?: parse_mappings(mm, &list, &n);
 
 	for (size_t first = 0, end; !err && first < n; first = end) {

@@ -11,7 +11,7 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/write_all.h"
 
-void plan_add(struct plan *plan, const struct plan_entry *entry)
+void plan_add_entry(struct plan *plan, const struct plan_entry *entry)
 {
 	plan->entry = grow(plan->entry, &plan->size, plan->n * sizeof(*entry), sizeof(*entry));
 	plan->entry[plan->n++] = *entry;
@@ -40,7 +40,7 @@ static void index_processes(struct plan *plan)
 	qsort(plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid);
 }
 
-const struct plan_entry *plan_process(const struct plan *plan, int32_t pid)
+const struct plan_entry *plan_find_process(const struct plan *plan, int32_t pid)
 {
 	const struct plan_entry *key = &(struct plan_entry){.pid = pid};
 	const struct plan_entry **found =
@@ -68,7 +68,7 @@ uint64_t plan_covered_bytes(const struct plan *plan, const struct plan_entry **r
 
 static int32_t index_of(const struct plan *plan, int32_t pid)
 {
-	const struct plan_entry *e = plan_process(plan, pid);
+	const struct plan_entry *e = plan_find_process(plan, pid);
 
 	return e ? (int32_t)(e - plan->entry) : -1;
 }
@@ -120,7 +120,7 @@ static bool range_fits(const struct plan_entry *r, const struct plan_entry *proc
 	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);
 }
 
-bool plan_fits(const struct plan *plan, const struct received_area *areas)
+bool plan_entry_fits(const struct plan *plan, const struct received_area *areas)
 {
 	const struct plan_entry *process = NULL;
 

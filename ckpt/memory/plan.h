@@ -62,9 +62,9 @@ struct plan {
 	for (const struct plan_entry *r = (process) + 1; \
 	     r < (plan)->entry + (plan)->n && r->kind == PLAN_RANGE; r++)
 
-void plan_add(struct plan *plan, const struct plan_entry *entry);
+void plan_add_entry(struct plan *plan, const struct plan_entry *entry);
 void plan_free(struct plan *plan);
-const struct plan_entry *plan_process(const struct plan *plan, int32_t pid);
+const struct plan_entry *plan_find_process(const struct plan *plan, int32_t pid);
 /*
  * Returns how much of a mapping lies in the ranges of its process. A mapping can span several ranges or exceed them,
  * because registering one may merge it with its neighbours. `*range` begins as the entry after the process, and the
@@ -81,7 +81,7 @@ int plan_load(struct plan *plan, int images);
 
 /* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
 struct received_area;
-bool plan_fits(const struct plan *plan, const struct received_area *areas);
+bool plan_entry_fits(const struct plan *plan, const struct received_area *areas);
 
 /* The processes with ranges that CRIU may create through one process, including that process itself. */
 struct plan_heirs {

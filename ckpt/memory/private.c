@@ -39,7 +39,7 @@ static uint64_t proportional_bytes(pid_t pid)
 }
 
 /* Only CRIU can restore the sharing of pages after a fork(). Without it, the memory would multiply. */
-uint64_t private_eligible_bytes(pid_t pid, bool may_share)
+uint64_t private_memory_eligible_bytes(pid_t pid, bool may_share)
 {
 	const uint64_t bytes = (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
 
@@ -50,12 +50,12 @@ uint64_t private_eligible_bytes(pid_t pid, bool may_share)
 
 static struct process *find_process(pid_t pid)
 {
-	struct process **p = tfind(&pid, &processes_by_pid, tracker_by_pid);
+	struct process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
 
 	return p ? *p : NULL;
 }
 
-bool private_tracks(pid_t pid)
+bool private_memory_is_tracked(pid_t pid)
 {
 	return find_process(pid);
 }
@@ -65,24 +65,24 @@ static void attach(pid_t pid, bool may_share)
 	struct process fresh = {.next = processes, .pid = pid};
 	_close_ int pagemap = -1, memory = -1;
 
-	if (find_process(pid) || !private_eligible_bytes(pid, may_share))
+	if (find_process(pid) || !private_memory_eligible_bytes(pid, may_share))
 		return;
 	pagemap = pagemap_open(pid);
 	memory = memory_open(pid);
-	if (pagemap < 0 || memory < 0 || !protect_attach(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
+	if (pagemap < 0 || memory < 0 || !write_protect_attach(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
 		return;
 	fresh.pagemap = take_fd(pagemap);
 	fresh.memory = take_fd(memory);
 	processes = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
-	must(tsearch(processes, &processes_by_pid, tracker_by_pid));
+	must(tsearch(processes, &processes_by_pid, tracker_compare_pids));
 }
 
-void private_attach_parent(pid_t pid)
+void private_memory_attach_parent(pid_t pid)
 {
 	attach(pid, false);
 }
 
-void private_forget_others(const pid_t *pids)
+void private_memory_forget_other_processes(const pid_t *pids)
 {
 	each_tracked(p)
 		p->is_listed = !pids;
@@ -95,7 +95,7 @@ void private_forget_others(const pid_t *pids)
 			continue;
 		}
 		*link = p->next;
-		tdelete(p, &processes_by_pid, tracker_by_pid);
+		tdelete(p, &processes_by_pid, tracker_compare_pids);
 		ranges_leave_to_criu(p, true);
 		free(p->ranges.list);
 		free(p->lost.list);
@@ -115,7 +115,7 @@ static void note_region(void *arg, const struct page_region *region)
 	const uint32_t first = area_page(r->area, region->start), end = area_page(r->area, region->end);
 
 	if (region->categories & PAGE_EXISTS && !(region->categories & PAGE_IS_PFNZERO))
-		area_mark(r->area, first, end);
+		area_mark_changed(r->area, first, end);
 	else
 		area_discard(r->area, first, end);
 	if (!(region->categories & PAGE_EXISTS))
@@ -163,12 +163,12 @@ static void find_absent(const struct process *p, struct range *r)
 
 #define pages_of(r) (r)->area, area_page((r)->area, (r)->start), area_page((r)->area, (r)->end)
 
-uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
+uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage)
 {
 	uint64_t bytes = 0;
 
 	if (stage < STAGE_FROZEN)
-		private_forget_others(NULL);
+		private_memory_forget_other_processes(NULL);
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
 		attach(*pids, true);
 	each_tracked(p) {
@@ -186,13 +186,13 @@ uint64_t private_collect(const pid_t *pids, enum tracker_stage stage)
 	return bytes;
 }
 
-uint64_t private_send(enum tracker_stage stage, bool keep)
+uint64_t private_memory_send(enum tracker_stage stage, bool keep)
 {
 	uint64_t missed = 0;
 
 	each_tracked(p) {
 		each_range(r, &p->ranges) {
-			if (area_send(pages_of(r), keep))
+			if (area_send_pages(pages_of(r), keep))
 				continue;
 			r->unreadable |= pagemap_has_guard(p->pagemap, r->start, r->end);
 			missed += r->unreadable ? 0 : area_marked_bytes(pages_of(r));
@@ -205,7 +205,7 @@ uint64_t private_send(enum tracker_stage stage, bool keep)
 	return missed;
 }
 
-uint64_t private_bytes(void)
+uint64_t private_memory_bytes(void)
 {
 	uint64_t bytes = 0;
 
@@ -234,7 +234,7 @@ static uint64_t find_room(pid_t pid, uint64_t size)
 	return at;
 }
 
-void private_leave_forked(const pid_t *pids)
+void private_memory_skip_forked(const pid_t *pids)
 {
 	for (; *pids && processes; pids++) {
 		struct process *parent = find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
@@ -260,12 +260,12 @@ static uint64_t add_ranges(struct plan *plan, const struct ranges *ranges)
 		while (r + 1 < end && r[1].start == r->end && r[1].area == r->area)
 			e.range.end = (++r)->end;
 		used = memory_huge_ceil(e.range.slot + e.range.end - e.range.start);
-		plan_add(plan, &e);
+		plan_add_entry(plan, &e);
 	}
 	return used;
 }
 
-void private_plan(struct plan *plan, pid_t pid)
+void private_memory_add_to_plan(struct plan *plan, pid_t pid)
 {
 	const size_t owner = plan->n - 1;
 	uint64_t used, carrier_size, region_size, room;
@@ -305,7 +305,7 @@ static void verify_region(void *arg, const struct page_region *region)
 	area_verify(v->area, area_page(v->area, region->start), v->next);
 }
 
-void private_verify(void)
+void private_memory_verify_pages(void)
 {
 	const struct pm_scan_arg existing = {.category_anyof_mask = PAGE_EXISTS, .return_mask = PAGE_EXISTS};
 

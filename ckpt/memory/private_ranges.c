@@ -34,11 +34,11 @@ static int flags_reader = -1; /* the BPF iterator over the flags of mappings */
 static bool reads_inaccessible;
 static uint64_t sparse_budget; /* for the large, nearly empty mappings in all runs */
 
-void private_start(unsigned int flags_reader_id)
+void private_memory_start_tracking(unsigned int flags_reader_id)
 {
 	flags_reader = tasks_open_program(flags_reader_id);
 	reads_inaccessible = memory_ignores_protection();
-	sparse_budget = sender_target_has(MEMORY_OVERCOMMITS) ? SPARSE_MAX_BYTES : 0;
+	sparse_budget = sender_target_has_ability(MEMORY_OVERCOMMITS) ? SPARSE_MAX_BYTES : 0;
 }
 
 static uint64_t size_of(const struct range *r)
@@ -71,7 +71,7 @@ static bool is_anonymous(const struct procfs_map *map)
 static bool allows_protection(const struct procfs_map *map)
 {
 	return strcmp(map->perms, "rw-p") == 0 ||
-	       (sender_target_has(MEMORY_RESHAPES) && (map->perms[0] == 'r' || reads_inaccessible));
+	       (sender_target_has_ability(MEMORY_RESHAPES) && (map->perms[0] == 'r' || reads_inaccessible));
 }
 
 /* After a migration between different kernels, ordinary mappings replace the vDSO and its data. CRIU rewrites them. */
@@ -175,7 +175,7 @@ static struct ranges subtract_ranges(const struct ranges *from, const struct ran
 
 static bool join_area(struct range *r, const struct range *other)
 {
-	if (!other || !other->area || !area_cover(other->area, r->start, r->end))
+	if (!other || !other->area || !area_cover_range(other->area, r->start, r->end))
 		return false;
 	r->area = other->area;
 	r->uffd = other->uffd;
@@ -241,7 +241,8 @@ static const struct range *find_origin(const struct ranges *vanished, const stru
 
 		if (size_of(v) < LARGE_BYTES)
 			break;
-		found = area_recognise(v->area, area_page(v->area, v->start), common_pages(v, r), r->start);
+		found = area_count_matching_samples(v->area, area_page(v->area, v->start), common_pages(v, r),
+						    r->start);
 		if (found > most || (found && found == most && v->start == r->start)) {
 			best = v;
 			most = found;
@@ -311,7 +312,7 @@ static void place_run(const struct process *p, const struct run *run, enum track
 	const bool may_join = size_of(&whole) >= LARGE_BYTES || stage == STAGE_FROZEN;
 
 	if (!(may_join && (join_area(&whole, run->above) || join_area(&whole, run->below))) &&
-	    deserves_area(p->pagemap, &whole, area_count()))
+	    deserves_area(p->pagemap, &whole, area_count_all()))
 		whole.area = area_new_private(p->memory, whole.start, whole.end);
 	if (!whole.area)
 		return;
@@ -329,7 +330,7 @@ static int register_range(const struct process *p, struct range *r)
 
 	for (int i = 0; i < PROTECT_FDS_MAX && err == -EBUSY; i++) {
 		r->uffd = (r->uffd + (i > 0)) % PROTECT_FDS_MAX;
-		err = protect_register(p->uffd[r->uffd], p->pid, r->start, r->end, r->limit);
+		err = write_protect_register(p->uffd[r->uffd], p->pid, r->start, r->end, r->limit);
 	}
 	return err;
 }

@@ -61,7 +61,7 @@ bool shared_mappings_next(struct shared_mappings *list)
 	return true;
 }
 
-bool protect_enable(int uffd, uint64_t features)
+bool write_protect_enable(int uffd, uint64_t features)
 {
 	struct uffdio_api api = {UFFD_API, WRITE_TRACKING_FEATURES | features};
 
@@ -88,7 +88,7 @@ static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
  * Registering a part of a mapping would split it, and mremap() fails across two mappings. The request therefore includes
  * the lower half of the free addresses into which the mapping may be growing. New mappings take the upper ones.
  */
-int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
+int write_protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
 {
 	_close_ int maps = maps_open(pid);
 	const struct procmap_query now = mapping_from(maps, start);
@@ -104,7 +104,7 @@ int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t
 	return free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
 }
 
-bool protect_all(int uffd, uint64_t start, uint64_t end)
+bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end)
 {
 	struct uffdio_writeprotect request = {{start, end - start}, UFFDIO_WRITEPROTECT_MODE_WP};
 

@@ -22,16 +22,16 @@
  * The process stops for a moment. Returns false if that was not possible.
  */
 #define PROTECT_FDS_MAX 3
-bool protect_attach(pid_t pid, uint64_t features, int *fds, int n);
-bool protect_enable(int uffd, uint64_t features);
+bool write_protect_attach(pid_t pid, uint64_t features, int *fds, int n);
+bool write_protect_enable(int uffd, uint64_t features);
 
 /*
  * Registers one mapping, which may have grown up to `limit`, where the next one begins. Returns 0 or -errno, which is
  * -EAGAIN if the mapping has other bounds by now.
  */
-int protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
+int write_protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
 /* Also protects the addresses that have no page, which allocates their page tables. */
-bool protect_all(int uffd, uint64_t start, uint64_t end);
+bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end);
 
 /* Returns an fd for the process's present address space, or -1. */
 int pagemap_open(pid_t pid);

@@ -352,7 +352,7 @@ static void report_error(struct receiver *r)
 		;
 }
 
-void memory_refuse(int stream, const char *reason)
+void memory_refuse_stream(int stream, const char *reason)
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
 
@@ -361,7 +361,7 @@ void memory_refuse(int stream, const char *reason)
 	report_error(r);
 }
 
-int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS])
+int memory_receive_stream(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS])
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
 	int err = 0;

@@ -23,9 +23,9 @@ struct received_area {
  * reason to the source. `posix_dir` is the application's /dev/shm. System V segments are created in the
  * caller's IPC namespace.
  */
-int memory_receive(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS]);
+int memory_receive_stream(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS]);
 /* Sends the reason to the source instead. */
-void memory_refuse(int stream, const char *reason);
+void memory_refuse_stream(int stream, const char *reason);
 void received_area_free(struct received_area *area);
 
 /* received_segment.c. The first two return 0 or -errno, which is -EPROTO for an invalid request. */

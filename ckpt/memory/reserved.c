@@ -32,7 +32,7 @@ static void mark_run(void *unused, pid_t pid, struct mm_mapping *run, size_t n)
 		run[i].is.flags |= MAP_NORESERVE;
 }
 
-int ckpt_reserved_mark(const char *images)
+int ckpt_mark_reserved_mappings(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 

@@ -147,7 +147,7 @@ void sender_start(int stream, const struct sender_hooks *hooks)
 	put(&out.key, sizeof(out.key));
 }
 
-bool sender_target_has(enum memory_ability ability)
+bool sender_target_has_ability(enum memory_ability ability)
 {
 	return out.abilities & ability;
 }
@@ -158,7 +158,7 @@ void sender_begin(uint64_t expected)
 	out.read = 0;
 }
 
-void sender_signal(enum memory_frame_type type)
+void sender_signal_target(enum memory_frame_type type)
 {
 	put_frame(type, NULL, 0, 0, 0);
 	flush();
@@ -287,7 +287,8 @@ static void forget_page(struct area *a, uint32_t i)
 
 struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64_t start, uint64_t end)
 {
-	struct area *a = sender_target_has(MEMORY_RESHAPES) ? area_new_at(from->file, start, end) : NULL;
+	struct area *a = sender_target_has_ability(MEMORY_RESHAPES) ? area_new_at(from->file, start, end)
+								    : NULL;
 	uint32_t to;
 
 	if (!a)
@@ -306,16 +307,16 @@ struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64
 	return a;
 }
 
-bool area_cover(struct area *a, uint64_t start, uint64_t end)
+bool area_cover_range(struct area *a, uint64_t start, uint64_t end)
 {
 	const uint64_t size = end - a->base;
-	const uint64_t headroom = sender_target_has(MEMORY_OVERCOMMITS) ? size / HEADROOM_SHARE : 0;
+	const uint64_t headroom = sender_target_has_ability(MEMORY_OVERCOMMITS) ? size / HEADROOM_SHARE : 0;
 
 	if (start < a->floor)
 		return false;
 	if (size <= a->pages * MEMORY_PAGE)
 		return true;
-	if (!sender_target_has(MEMORY_RESHAPES) ||
+	if (!sender_target_has_ability(MEMORY_RESHAPES) ||
 	    !extend_state(a, memory_huge_ceil(size + headroom) / MEMORY_PAGE))
 		return false;
 	put_frame(MEMORY_GROW, a, 0, a->pages, 0);
@@ -334,7 +335,7 @@ struct area *area_new_shared(int file, const struct memory_segment *segment)
 	return a;
 }
 
-unsigned int area_count(void)
+unsigned int area_count_all(void)
 {
 	return out.areas;
 }
@@ -350,13 +351,13 @@ void area_drop(struct area *a)
 	free(a);
 }
 
-void area_link(const struct area *a, const struct memory_link *link)
+void area_send_link(const struct area *a, const struct memory_link *link)
 {
 	put_frame(MEMORY_LINK, a, 0, 0, sizeof(*link));
 	put(link, sizeof(*link));
 }
 
-void area_mark(struct area *a, uint32_t first, uint32_t end)
+void area_mark_changed(struct area *a, uint32_t first, uint32_t end)
 {
 	for (uint32_t i = first; i < end && i < a->pages; i++)
 		set_bit(a->dirty, i, true);
@@ -429,7 +430,8 @@ static uint64_t read_batch(const struct area *a)
 	return failed;
 }
 
-unsigned int area_recognise(const struct area *a, uint32_t first, uint32_t count, uint64_t address)
+unsigned int area_count_matching_samples(const struct area *a, uint32_t first, uint32_t count,
+					 uint64_t address)
 {
 	unsigned int found = 0;
 
@@ -500,7 +502,7 @@ static void collapse_if_dense(struct area *a, uint32_t block)
 	put_frame(MEMORY_COLLAPSE, a, block * MEMORY_HUGE_PAGES, MEMORY_HUGE_PAGES, 0);
 }
 
-bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep)
+bool area_send_pages(struct area *a, uint32_t first, uint32_t end, bool keep)
 {
 	uint32_t i = next_bit(a->dirty, first, end), block = UINT32_MAX;
 	bool readable = true;
@@ -533,7 +535,7 @@ static uint64_t read_scattered(int memory, const struct area_page *pages)
 	return failed;
 }
 
-bool area_store(struct area *a, int memory, const struct area_page *pages, size_t n)
+bool area_store_pages(struct area *a, int memory, const struct area_page *pages, size_t n)
 {
 	bool readable = true;
 

@@ -33,11 +33,11 @@ struct sender_hooks {
 
 void sender_start(int stream, const struct sender_hooks *hooks);
 /* The target's abilities are known after its first reply. */
-bool sender_target_has(enum memory_ability ability);
+bool sender_target_has_ability(enum memory_ability ability);
 /* Begins a round, in which `expected` bytes are read. */
 void sender_begin(uint64_t expected);
 /* Sends MEMORY_URGENT, MEMORY_SYNC or MEMORY_END, and waits for the reply to the last two. */
-void sender_signal(enum memory_frame_type type);
+void sender_signal_target(enum memory_frame_type type);
 /* Returns the bytes of the pages that were sent since the last call. */
 uint64_t sender_take_bytes(void);
 /* Returns the bytes that the current round has read. */
@@ -53,10 +53,10 @@ struct area *area_new_shared(int file, const struct memory_segment *segment);
 /* Returns a new private area for `start` to `end`, whose first `count` pages are taken from `from`, or NULL. */
 struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64_t start, uint64_t end);
 /* Extends a private area if necessary. Returns false if it cannot hold these addresses. */
-bool area_cover(struct area *a, uint64_t start, uint64_t end);
-unsigned int area_count(void);
+bool area_cover_range(struct area *a, uint64_t start, uint64_t end);
+unsigned int area_count_all(void);
 void area_drop(struct area *a);
-void area_link(const struct area *a, const struct memory_link *link);
+void area_send_link(const struct area *a, const struct memory_link *link);
 
 static inline uint32_t area_page(const struct area *a, uint64_t address)
 {
@@ -64,7 +64,7 @@ static inline uint32_t area_page(const struct area *a, uint64_t address)
 }
 
 /* The pages may have changed. */
-void area_mark(struct area *a, uint32_t first, uint32_t end);
+void area_mark_changed(struct area *a, uint32_t first, uint32_t end);
 /* Marks the pages that the target has. */
 void area_mark_sent(struct area *a);
 /* The pages contain zeros, or no longer matter. */
@@ -72,20 +72,21 @@ void area_discard(struct area *a, uint32_t first, uint32_t end);
 uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end);
 
 /* Returns how many of a few samples of these pages the process now has from `address` on. */
-unsigned int area_recognise(const struct area *a, uint32_t first, uint32_t count, uint64_t address);
+unsigned int area_count_matching_samples(const struct area *a, uint32_t first, uint32_t count,
+					 uint64_t address);
 
 /*
  * Reads the marked pages and sends those that differ. With `keep`, they stay marked. Returns false if a page
  * could not be read; it stays marked too.
  */
-bool area_send(struct area *a, uint32_t first, uint32_t end, bool keep);
+bool area_send_pages(struct area *a, uint32_t first, uint32_t end, bool keep);
 
 /* Reads the addresses from /proc/PID/mem, and sends the pages that differ. Returns false if one was unreadable. */
 struct area_page {
 	uint64_t address;
 	uint32_t number;
 };
-bool area_store(struct area *a, int memory, const struct area_page *pages, size_t n);
+bool area_store_pages(struct area *a, int memory, const struct area_page *pages, size_t n);
 
 /* Make the target compare its pages with the present contents, or with zeros. */
 void area_verify(struct area *a, uint32_t first, uint32_t end);

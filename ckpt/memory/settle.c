@@ -165,7 +165,7 @@ static size_t list_busy(const pid_t *pids, struct busy_thread **list)
 	return n;
 }
 
-bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms))
+bool wait_for_running_syscalls(const pid_t *pids, bool (*interrupted)(int wait_ms))
 {
 	const int64_t limit = monotonic_ms() + LIMIT_MS;
 	_free_ struct busy_thread *busy = NULL;
@@ -188,7 +188,7 @@ static bool await_requests(const struct paused *process, int *fds, int n)
 }
 
 /* Requests complete in any order, so only an empty queue proves that the old ones have. */
-bool settle_aio(const pid_t *pids, enum aio_patience patience)
+bool wait_for_aio_requests(const pid_t *pids, enum aio_patience patience)
 {
 	const int64_t limit = monotonic_ms() + (patience == AIO_LOOK ? 0 : AIO_WAIT_MS);
 

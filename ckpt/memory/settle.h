@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 /* Returns false if some system call may still be in progress. */
-bool settle_calls(const pid_t *pids, bool (*interrupted)(int wait_ms));
+bool wait_for_running_syscalls(const pid_t *pids, bool (*interrupted)(int wait_ms));
 
 enum aio_patience {
 	AIO_LOOK,  /* one look */
@@ -15,6 +15,6 @@ enum aio_patience {
 	AIO_PAUSE, /* after that wait, the process is stopped until its requests have completed */
 };
 /* Returns true if every Linux AIO request that was submitted before this call has completed. */
-bool settle_aio(const pid_t *pids, enum aio_patience patience);
+bool wait_for_aio_requests(const pid_t *pids, enum aio_patience patience);
 
 #endif

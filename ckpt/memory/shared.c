@@ -74,7 +74,7 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 	}
 	fresh.area->keeps_zeros = segment_has_descriptor(&fresh.file); /* they may have been preallocated */
 	if (fresh.tracking)
-		evidence_set_lost(); /* nothing has been sent yet */
+		write_tracking_set_lost(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
 
@@ -115,8 +115,8 @@ static void mark_all(const struct segment *s)
 		end = lseek(s->area->file, at, SEEK_HOLE);
 		if (end < 0)
 			break;
-		area_mark(s->area, (uint32_t)((uint64_t)at / MEMORY_PAGE),
-			  (uint32_t)(((uint64_t)end + MEMORY_PAGE - 1) / MEMORY_PAGE));
+		area_mark_changed(s->area, (uint32_t)((uint64_t)at / MEMORY_PAGE),
+				  (uint32_t)(((uint64_t)end + MEMORY_PAGE - 1) / MEMORY_PAGE));
 	}
 	if (errno != ENXIO)
 		sender_fail(-errno, "cannot read a shared memory segment: %s", strerror(errno));
@@ -161,8 +161,8 @@ static bool list_views_of(pid_t pid, bool may_add)
 			grow(views.list, &views.size, views.n * sizeof(struct view), sizeof(struct view));
 		views.list[views.n++] = (struct view){pid, s, map->start, map->end, map->offset};
 	}
-	if (views.n == first && has_tracked_segment() && mappers_is_headless(pid))
-		evidence_set_lost();
+	if (views.n == first && has_tracked_segment() && mapper_lacks_main_thread(pid))
+		write_tracking_set_lost();
 	return maps >= 0;
 }
 
@@ -193,8 +193,9 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 
 	look_for_guards(v, pagemap, v->start, v->end);
 	return m && stage < STAGE_FROZEN &&
-	       protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
-	       (v->segment->tracking == TRACKING_SPARSE || protect_all(m->uffd, v->start, v->end));
+	       write_protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
+	       (v->segment->tracking == TRACKING_SPARSE ||
+		write_protect_all_pages(m->uffd, v->start, v->end));
 }
 
 /* The kernel unmaps a large page of shared memory when it splits it. */
@@ -209,7 +210,7 @@ static bool node_has_huge_shmem(void)
 }
 
 /* The page tables stay until their processes exit, even after a rollback. */
-enum shared_tracking shared_choose_tracking(unsigned int n_views, uint64_t size, bool has_huge_pages)
+enum shared_tracking shared_memory_choose_tracking(unsigned int n_views, uint64_t size, bool has_huge_pages)
 {
 	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
 	const bool fits = n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
@@ -243,8 +244,8 @@ static enum coverage register_views(enum tracker_stage stage)
 		const struct mapper *m = s->tracking ? mappers_find(v->pid) : NULL;
 
 		if (s->tracking && !s->has_registered_views)
-			s->tracking = shared_choose_tracking(s->views, s->file.description.size,
-							     s->file.description.huge_shift);
+			s->tracking = shared_memory_choose_tracking(s->views, s->file.description.size,
+								    s->file.description.huge_shift);
 		s->has_registered_views = true;
 		if (!s->tracking || (m && pagemap_is_registered(m->pagemap, v->start)))
 			continue;
@@ -263,7 +264,8 @@ static void note_written(void *arg, const struct page_region *region)
 	const uint64_t end = first + (region->end - region->start) / MEMORY_PAGE;
 
 	if (first < v->segment->area->pages)
-		area_mark(v->segment->area, (uint32_t)first, end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
+		area_mark_changed(v->segment->area, (uint32_t)first,
+				  end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
 	if (region->categories & PAGE_IS_SWAPPED || v->segment->tracking == TRACKING_DENSE)
 		look_for_guards(v, v->pagemap, region->start, region->end);
 }
@@ -278,7 +280,7 @@ static void scan_tracked(struct view *v, const struct mapper *m, bool protects)
 
 	v->pagemap = m->pagemap;
 	if (pagemap_scan(m->pagemap, v->start, v->end, written, note_written, v) < 0)
-		evidence_set_lost();
+		write_tracking_set_lost();
 }
 
 static void scan_view(struct view *v, enum tracker_stage stage)
@@ -303,7 +305,7 @@ static void scan_retired(const struct mapper *m)
 		if (v.segment && v.segment->tracking && pagemap_is_registered(m->pagemap, v.start))
 			scan_tracked(&v, m, false);
 		else if (v.segment && v.segment->tracking)
-			evidence_set_lost();
+			write_tracking_set_lost();
 	}
 }
 
@@ -332,9 +334,9 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		enum coverage coverage;
 
 		mappers_retire(scan_retired);
-		unseen |= evidence_take_lost();
+		unseen |= write_tracking_take_lost();
 		if (unseen && mappers_exist() && stage < STAGE_FROZEN) {
-			complete = settle_calls(pids, hooks->interrupted);
+			complete = wait_for_running_syscalls(pids, hooks->interrupted);
 			free(pids);
 			pids = must(hooks->pids());
 		}
@@ -348,7 +350,7 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		if (coverage == VIEWS_MISSING || hooks->interrupted(0))
 			break;
 	}
-	evidence_set_lost();
+	write_tracking_set_lost();
 	return true;
 }
 
@@ -362,7 +364,7 @@ static bool has_sparse_segment(void)
 	return false;
 }
 
-uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage)
+uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum tracker_stage stage)
 {
 	uint64_t bytes = 0;
 	bool unseen;
@@ -381,8 +383,8 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 		scan_view(&views.list[i], stage);
 	mappers_retire(scan_retired);
 	if (has_sparse_segment() && node_may_have_unmapped())
-		evidence_set_lost(); /* also for the next round, because the kernel counts a page before it unmaps it */
-	unseen |= evidence_is_lost();
+		write_tracking_set_lost(); /* also for the next round, because the kernel counts a page before it unmaps it */
+	unseen |= write_tracking_is_lost();
 	each_segment(s) {
 		bool whole;
 
@@ -398,43 +400,43 @@ uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage st
 	return bytes;
 }
 
-uint64_t shared_compared_bytes(void)
+uint64_t shared_memory_compared_bytes(void)
 {
 	return compared;
 }
 
-void shared_send(bool keep)
+void shared_memory_send(bool keep)
 {
 	each_segment(s)
-		if (!s->guarded && !area_send(s->area, 0, s->area->pages, keep))
+		if (!s->guarded && !area_send_pages(s->area, 0, s->area->pages, keep))
 			sender_fail(-EIO, "cannot read a shared memory segment");
 }
 
-uint64_t shared_left_bytes(pid_t pid, uint64_t resident)
+uint64_t shared_memory_remaining_bytes(pid_t pid, uint64_t resident)
 {
 	uint64_t named = segment_named_bytes(pid);
 
 	each_segment(s) {
 		const uint64_t size = s->guarded ? 0 : s->file.description.size;
 
-		resident = excess(resident, size);
-		named = excess(named, s->file.description.kind == SEGMENT_MEMFD ? 0 : size);
+		resident = bytes_above_limit(resident, size);
+		named = bytes_above_limit(named, s->file.description.kind == SEGMENT_MEMFD ? 0 : size);
 	}
 	return named > resident ? named : resident;
 }
 
-void shared_plan(struct plan *plan)
+void shared_memory_add_to_plan(struct plan *plan)
 {
 	drop_segments(is_left_to_criu);
 	each_segment(s) {
 		s->attached = segment_may_have_other_views(&s->file, s->views); /* before CRIU attaches it */
-		plan_add(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
-						    .area = s->area->id,
-						    .segment = {s->file.st.st_dev, s->file.st.st_ino}});
+		plan_add_entry(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
+							  .area = s->area->id,
+							  .segment = {s->file.st.st_dev, s->file.st.st_ino}});
 	}
 }
 
-void shared_omit_files(int images)
+void shared_memory_omit_files(int images)
 {
 	_close_ int list = -1;
 
@@ -449,7 +451,7 @@ void shared_omit_files(int images)
 	}
 }
 
-void shared_name_files(void)
+void shared_memory_name_files(void)
 {
 	each_segment(s) {
 		const struct memory_link link = segment_link(&s->file);
@@ -458,13 +460,13 @@ void shared_name_files(void)
 			continue;
 		/* CRIU has looked for a build ID, so a preallocated first page now counts as data. */
 		if (lseek(s->area->file, 0, SEEK_DATA) == 0)
-			area_mark(s->area, 0, 1);
-		area_send(s->area, 0, 1, false);
-		area_link(s->area, &link);
+			area_mark_changed(s->area, 0, 1);
+		area_send_pages(s->area, 0, 1, false);
+		area_send_link(s->area, &link);
 	}
 }
 
-void shared_verify(void)
+void shared_memory_verify_pages(void)
 {
 	each_segment(s)
 		area_verify(s->area, 0, s->area->pages);

@@ -91,7 +91,7 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 	all->tracked += s->bytes;
 	if (s->has_descriptor)
 		all->survey->bytes[SURVEY_DESCRIPTOR] += s->bytes;
-	else if (shared_choose_tracking(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
+	else if (shared_memory_choose_tracking(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
 		all->survey->bytes[SURVEY_CROWDED] += s->bytes;
 }
 
@@ -108,10 +108,11 @@ static uint64_t survey_shared(struct survey *s, const pid_t *pids)
 			if (segment_kind_of(&map))
 				add_view(&all, *pid, &map);
 	}
-	fds_each(pids, add_unmapped_memfd, &all);
+	fds_for_each(pids, add_unmapped_memfd, &all);
 	twalk_r(all.tree, classify_segment, &all);
 	tdestroy(all.tree, free);
-	s->bytes[SURVEY_SEGMENTS] = excess(all.in_memfds + segment_named_bytes(*pids), all.tracked);
+	s->bytes[SURVEY_SEGMENTS] =
+		bytes_above_limit(all.in_memfds + segment_named_bytes(*pids), all.tracked);
 	return all.tracked;
 }
 
@@ -131,12 +132,13 @@ static uint64_t survey_private(struct survey *s, const pid_t *pids, uint64_t ano
 	for (; *pids; pids++) {
 		const uint64_t own = anonymous_bytes(*pids);
 		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
-		const uint64_t eligible = private_eligible_bytes(*pids, excess(anonymous, own) > own / 4);
+		const uint64_t eligible =
+			private_memory_eligible_bytes(*pids, bytes_above_limit(anonymous, own) > own / 4);
 		const uint64_t left = eligible ? ranges_forecast_left(&forecast, *pids) : 0;
 
 		s->bytes[SURVEY_PROCESSES] += eligible ? 0 : own;
 		s->bytes[SURVEY_MAPPINGS] += left;
-		tracked += excess(eligible, left);
+		tracked += bytes_above_limit(eligible, left);
 	}
 	return tracked;
 }
@@ -205,6 +207,6 @@ void survey_add_notes(const struct survey *s, json_t *notes)
 		snprintf(reason, sizeof(reason), "%llu MB %s are %s during the freeze",
 			 (unsigned long long)s->bytes[c] >> 20, texts[c].memory,
 			 c <= SURVEY_CROWDED ? "compared" : "copied");
-		check_note(&(struct check){.notes = notes}, 0, -1, "", reason, texts[c].remedy);
+		check_add_note(&(struct check){.notes = notes}, 0, -1, "", reason, texts[c].remedy);
 	}
 }

@@ -14,7 +14,7 @@
 #define COMPARE_SPEEDUP 8   /* comparing a page is this much faster than copying it */
 #define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
 
-static inline uint64_t excess(uint64_t bytes, uint64_t over)
+static inline uint64_t bytes_above_limit(uint64_t bytes, uint64_t over)
 {
 	return bytes > over ? bytes - over : 0;
 }
@@ -27,7 +27,7 @@ enum tracker_stage {
 };
 
 /* Compares two structures that begin with a PID, for tsearch(). */
-static inline int tracker_by_pid(const void *a, const void *b)
+static inline int tracker_compare_pids(const void *a, const void *b)
 {
 	return *(const pid_t *)a - *(const pid_t *)b;
 }
@@ -43,40 +43,40 @@ bool tracker_borrows_memory(pid_t pid);
  *   plan     adds the memory that CRIU need not dump
  *   verify   makes the target compare the memory in the plan
  */
-uint64_t private_collect(const pid_t *pids, enum tracker_stage stage);
+uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage);
 /* Returns the marked bytes of the mappings that have vanished or moved since the collection. */
-uint64_t private_send(enum tracker_stage stage, bool keep);
-void private_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
-void private_verify(void);
-uint64_t private_bytes(void);			  /* returns the resident size of the tracked memory */
-void private_start(unsigned int flags_reader_id); /* after the first reply of the target */
+uint64_t private_memory_send(enum tracker_stage stage, bool keep);
+void private_memory_add_to_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
+void private_memory_verify_pages(void);
+uint64_t private_memory_bytes(void); /* returns the resident size of the tracked memory */
+void private_memory_start_tracking(unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
-void private_leave_forked(const pid_t *pids);
+void private_memory_skip_forked(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
-void private_forget_others(const pid_t *pids);
-bool private_tracks(pid_t pid);
+void private_memory_forget_other_processes(const pid_t *pids);
+bool private_memory_is_tracked(pid_t pid);
 /* Tracks a process although it shares memory with its children, because those will be forked from it again. */
-void private_attach_parent(pid_t pid);
+void private_memory_attach_parent(pid_t pid);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
-uint64_t private_eligible_bytes(pid_t pid, bool may_share);
+uint64_t private_memory_eligible_bytes(pid_t pid, bool may_share);
 
-uint64_t shared_collect(const struct tracker_hooks *hooks, enum tracker_stage stage);
-void shared_send(bool keep);
-void shared_plan(struct plan *plan);
-void shared_verify(void);
+uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum tracker_stage stage);
+void shared_memory_send(bool keep);
+void shared_memory_add_to_plan(struct plan *plan);
+void shared_memory_verify_pages(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
-void shared_omit_files(int images);
-void shared_name_files(void);
+void shared_memory_omit_files(int images);
+void shared_memory_name_files(void);
 /* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
-uint64_t shared_compared_bytes(void);
+uint64_t shared_memory_compared_bytes(void);
 /* Estimates the shared memory that is left to CRIU. `resident` is the largest RssShmem of a process. */
-uint64_t shared_left_bytes(pid_t pid, uint64_t resident);
+uint64_t shared_memory_remaining_bytes(pid_t pid, uint64_t resident);
 
 enum shared_tracking {
 	TRACKING_NONE,	 /* the segment is compared in every round */
 	TRACKING_DENSE,	 /* all addresses are protected, which allocates the page tables of each view */
 	TRACKING_SPARSE, /* only the pages that a process has touched are protected */
 };
-enum shared_tracking shared_choose_tracking(unsigned int views, uint64_t size, bool has_huge_pages);
+enum shared_tracking shared_memory_choose_tracking(unsigned int views, uint64_t size, bool has_huge_pages);
 
 #endif

@@ -31,7 +31,7 @@ static struct {
 	size_t next; /* index in the image's fds */
 } listing;
 
-pid_t hide_process_of(int dir, const char *rest)
+pid_t hide_find_process(int dir, const char *rest)
 {
 	char link[64] = "";
 	int pid, end = 0;
@@ -46,7 +46,7 @@ pid_t hide_process_of(int dir, const char *rest)
 
 static bool has_next(void)
 {
-	return listing.next < fastpath_count(&image, FASTPATH_FD) &&
+	return listing.next < fastpath_count_connections(&image, FASTPATH_FD) &&
 	       image.fd[listing.next].pid == listing.pid;
 }
 
@@ -71,7 +71,7 @@ EXPORTED DIR *fdopendir(int fd)
 
 	real = real ?: (DIR * (*)(int)) dlsym(RTLD_NEXT, "fdopendir");
 	d = real(fd);
-	pid = d && criu_get_image_dir ? hide_process_of(fd, "/fd") : 0;
+	pid = d && criu_get_image_dir ? hide_find_process(fd, "/fd") : 0;
 	if (pid && pid != getpid())
 		begin_listing(d, nested_pid_inner(pid));
 	return d;
@@ -101,7 +101,7 @@ static int by_file(const void *a, const void *b)
 {
 	const struct fastpath_epoll *x = a, *y = b;
 
-	return fastpath_file_order(x->pid, x->fd, y->pid, y->fd);
+	return fastpath_compare_files(x->pid, x->fd, y->pid, y->fd);
 }
 
 /* CRIU reads an fdinfo through the process's fd and through its own duplicate, so the files are compared. */
@@ -111,11 +111,11 @@ int hide_open_fdinfo(int dir, const char *path)
 	struct fastpath_epoll key;
 	_close_ int fd = -1;
 
-	if (!fastpath_count(&image, FASTPATH_ENTRY) || sscanf(path, "fdinfo/%d", &key.fd) != 1)
+	if (!fastpath_count_connections(&image, FASTPATH_ENTRY) || sscanf(path, "fdinfo/%d", &key.fd) != 1)
 		return -1;
-	key.pid = hide_process_of(dir, "");
-	set = key.pid ? bsearch(&key, image.epoll, fastpath_count(&image, FASTPATH_EPOLL), sizeof(key),
-				by_file)
+	key.pid = hide_find_process(dir, "");
+	set = key.pid ? bsearch(&key, image.epoll, fastpath_count_connections(&image, FASTPATH_EPOLL),
+				sizeof(key), by_file)
 		      : NULL;
 	if (!set)
 		return -1;

@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 /* Returns the PID if `dir` is /proc/PID followed by `rest`, and 0 otherwise. */
-pid_t hide_process_of(int dir, const char *rest);
+pid_t hide_find_process(int dir, const char *rest);
 
 /*
  * If CRIU is opening the fdinfo of an epoll set, returns a file with the entries that CRIU migrates.

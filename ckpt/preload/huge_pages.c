@@ -27,6 +27,6 @@ void huge_pages_before_open(int dir, const char *path)
 	if (sscanf(path, "pagemap-%d.img", &pid) != 1 || pid != getpid() || !getenv(ADOPT_ENV))
 		return;
 	snprintf(image, sizeof(image), "mm-%d.img", pid);
-	if (criu_image_only(dir, image, CRIU_IMAGE_MM, &data, &mm) == 0)
-		prctl(PR_SET_THP_DISABLE, criu_field(mm, MM_THP_DISABLED).value, 0, 0, 0);
+	if (criu_image_load_single_entry(dir, image, CRIU_IMAGE_MM, &data, &mm) == 0)
+		prctl(PR_SET_THP_DISABLE, criu_read_field(mm, MM_THP_DISABLED).value, 0, 0, 0);
 }

@@ -103,7 +103,7 @@ static void take_sockets(int dir)
 
 static size_t first_entry(void)
 {
-	size_t low = 0, high = fastpath_count(&image, FASTPATH_ENTRY);
+	size_t low = 0, high = fastpath_count_connections(&image, FASTPATH_ENTRY);
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
@@ -118,7 +118,7 @@ static size_t first_entry(void)
 
 static void add_entries(void)
 {
-	const struct fastpath_entry *end = image.entry + fastpath_count(&image, FASTPATH_ENTRY);
+	const struct fastpath_entry *end = image.entry + fastpath_count_connections(&image, FASTPATH_ENTRY);
 
 	for (const struct fastpath_entry *e = image.entry + first_entry(); e < end && e->pid == self; e++) {
 		struct epoll_event event = {.events = e->events, .data.u64 = e->data};

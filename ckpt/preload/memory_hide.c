@@ -155,7 +155,7 @@ static bool hide_pages(pid_t pid, int *fd)
 	hidden.pid = pid;
 	hidden.n = 0;
 	if (plan.n || plan_load(&plan, criu_get_image_dir()) == 0) {
-		process = plan_process(&plan, nested_pid_inner(hidden.pid));
+		process = plan_find_process(&plan, nested_pid_inner(hidden.pid));
 		if (!process || (!process->process.carrier && !has_segments()))
 			return false;
 		*fd = make_smaps(hidden.pid, process);
@@ -168,7 +168,7 @@ static bool hide_pages(pid_t pid, int *fd)
 /* CRIU reads this file first when it dumps a process. */
 bool memory_open_smaps(int dir, const char *path, int *fd)
 {
-	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? hide_process_of(dir, "") : 0;
+	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? hide_find_process(dir, "") : 0;
 	int err;
 
 	*fd = -1;
@@ -238,7 +238,7 @@ EXPORTED int ioctl(int fd, unsigned long request, ...)
 	va_start(more, request);
 	arg = va_arg(more, void *);
 	va_end(more);
-	if (request == PAGEMAP_SCAN && hidden.n && hide_process_of(fd, "/pagemap") == hidden.pid)
+	if (request == PAGEMAP_SCAN && hidden.n && hide_find_process(fd, "/pagemap") == hidden.pid)
 		return (int)scan_gaps(fd, arg);
 	return (int)syscall(SYS_ioctl, fd, request, arg);
 }

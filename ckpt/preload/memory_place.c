@@ -59,14 +59,14 @@ static void receive(void)
 	_close_ int posix_dir = open(CKPT_SHM, O_PATH | O_DIRECTORY | O_CLOEXEC);
 
 	areas = must(calloc(MEMORY_AREAS, sizeof(*areas)));
-	if (memory_receive(MEMORY_STREAM_FD, posix_dir, areas) < 0)
+	if (memory_receive_stream(MEMORY_STREAM_FD, posix_dir, areas) < 0)
 		_exit(1);
 	close(MEMORY_STREAM_FD);
 }
 
 static void load_plan(void)
 {
-	errno = -(plan_load(&plan, criu_get_image_dir()) ?: plan_fits(&plan, areas) ? 0 : -EPROTO);
+	errno = -(plan_load(&plan, criu_get_image_dir()) ?: plan_entry_fits(&plan, areas) ? 0 : -EPROTO);
 	if (errno)
 		give_up(MEMORY_PLAN_FILE);
 	placed = mmap(NULL, (plan.n + 1) * sizeof(*placed), PROT_READ | PROT_WRITE,
@@ -79,7 +79,7 @@ static void load_plan(void)
 			areas[e->area] = (struct received_area){0};
 		}
 	heirs = plan_find_heirs(&plan);
-	segments_keep(&plan, areas);
+	segments_take_received(&plan, areas);
 }
 
 /* CRIU reads the process tree before any image of a process. */
@@ -92,12 +92,12 @@ static void prepare_restore(void)
 	prepared = true;
 	if (areas)
 		load_plan();
-	errno = -layout_prepare(&layout, criu_get_image_dir(), &plan);
+	errno = -memory_layout_prepare(&layout, criu_get_image_dir(), &plan);
 	if (errno)
 		give_up("the images of the mappings");
 }
 
-void memory_opened(const char *path)
+void memory_on_image_opened(const char *path)
 {
 	const int saved = errno;
 
@@ -107,7 +107,7 @@ void memory_opened(const char *path)
 	else if (strcmp(path, "pstree.img") == 0 && getenv(ADOPT_ENV))
 		prepare_restore();
 	else if (placed)
-		segments_opened(path);
+		segments_on_image_opened(path);
 	errno = saved;
 }
 
@@ -174,7 +174,7 @@ EXPORTED long syscall(long number, ...)
 	clone = (void *)arg[0];
 	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
-	child = plan_process(&plan, *(const pid_t *)clone->set_tid);
+	child = plan_find_process(&plan, *(const pid_t *)clone->set_tid);
 	if (!is_child && segments_need_own_ipc())
 		clone->flags &= ~(uint64_t)CLONE_NEWIPC;
 	pass_areas(child, PASS_BEFORE_FORK);
@@ -305,14 +305,14 @@ static int place_process(const struct plan_entry *p)
 {
 	struct rseq_copies rseq = {0};
 	struct remote r = {0};
-	long err = remote_select(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
+	long err = remote_select_thread(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
 	int late;
 
 	for (size_t i = 0; !err && i < rseq.n; i++)
 		err = copy_rseq(r.tid, &rseq.list[i], true) ? 0 : -EFAULT;
 	free(rseq.list);
 	err = err ?: refresh_rseq(&r);
-	late = remote_end(&r);
+	late = remote_detach(&r);
 	return (int)err ?: late;
 }
 
@@ -323,9 +323,9 @@ static int protect_mappings(char error[CKPT_ERROR_MAX])
 	int late;
 
 	for (const struct layout_protection *p = layout.list; !err && p < layout.list + layout.n; p++)
-		err = remote_select(&r, p->pid)
+		err = remote_select_thread(&r, p->pid)
 			      ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
-	late = remote_end(&r);
+	late = remote_detach(&r);
 	err = err ?: late;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the protection of a mapping: %s",
@@ -333,7 +333,7 @@ static int protect_mappings(char error[CKPT_ERROR_MAX])
 	return (int)err;
 }
 
-int memory_place(int images, char error[CKPT_ERROR_MAX])
+int memory_place_pages(int images, char error[CKPT_ERROR_MAX])
 {
 	if (!placed && faccessat(images, MEMORY_PLAN_FILE, F_OK, 0) == 0) {
 		snprintf(error, CKPT_ERROR_MAX, "the CRIU that received the application's memory has exited");

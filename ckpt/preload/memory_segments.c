@@ -47,7 +47,7 @@ static char *anchor(const struct received_area *area)
 	return mmap(NULL, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
 }
 
-void segments_keep(const struct plan *plan, struct received_area *areas)
+void segments_take_received(const struct plan *plan, struct received_area *areas)
 {
 	kept = mmap(NULL, (plan->n + 1) * sizeof(*kept), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 		    -1, 0);
@@ -98,7 +98,7 @@ static bool replace_memfd(const struct kept *k, int created)
 }
 
 /* CRIU has just created the segment, and now looks for its pages. */
-void segments_opened(const char *path)
+void segments_on_image_opened(const char *path)
 {
 	uint64_t inode;
 	struct kept *k = sscanf(path, SHMEM_IMAGE, &inode) == 1 ? find(SEGMENT_MEMFD, inode) : NULL;

@@ -52,7 +52,7 @@ int peers_create(int images)
 	if (!getenv(EVENTS_LOAD_ENV) || restoring == getpid())
 		return 0;
 	restoring = getpid();
-	return peer_plan_map(&plan, images) ?: peer_plan_act(&plan, 0, restoring, true) ?: peer_plan_act(&plan, 1, restoring, true);
+	return peer_plan_map(&plan, images) ?: peer_plan_execute(&plan, 0, restoring, true) ?: peer_plan_execute(&plan, 1, restoring, true);
 }
 
 static const struct peer_job *job_of(int mark)

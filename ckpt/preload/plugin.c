@@ -66,7 +66,7 @@ static int fork_workers(char error[CKPT_ERROR_MAX])
 static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 {
 	char cause[CKPT_ERROR_MAX] = "the images lack its attributes";
-	const int err = tasks_restore(images, &(struct late_tasks){workers_include, fork_workers}, error);
+	const int err = tasks_restore(images, &(struct late_tasks){workers_contain_pid, fork_workers}, error);
 
 	if (err ? !is_forking || err == -EBADMSG : is_forking || !workers_are_described())
 		return err;
@@ -78,7 +78,7 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 
 static int complete_processes(int images, char error[CKPT_ERROR_MAX])
 {
-	return memory_place(images, error) ?: proc_files_open(images, error) ?: workers_load(images, error) ?: restore_tasks(images, error);
+	return memory_place_pages(images, error) ?: proc_files_open(images, error) ?: workers_load(images, error) ?: restore_tasks(images, error);
 }
 
 /*

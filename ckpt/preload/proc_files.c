@@ -20,7 +20,8 @@
 
 static long replace(struct remote *r, const struct proc_file *f, const char *path, int flags)
 {
-	long fd = remote_call(r, SYS_openat, f->fd, remote_data(r, path, strlen(path) + 1), flags), result;
+	long fd = remote_call(r, SYS_openat, f->fd, remote_copy_argument(r, path, strlen(path) + 1), flags),
+	     result;
 
 	if (fd < 0)
 		return fd;
@@ -83,11 +84,11 @@ int proc_files_open(int images, char error[CKPT_ERROR_MAX])
 		err = -errno;
 	while (!err && list >= 0 && read(list, &f, sizeof(f)) == sizeof(f)) {
 		f.path[sizeof(f.path) - 1] = '\0';
-		err = remote_select(&r, f.pid)
+		err = remote_select_thread(&r, f.pid)
 			      ?: *f.path ? replace(&r, &f, f.path, f.flags)
 					 : replace_exited(&r, &f);
 	}
-	late = remote_end(&r);
+	late = remote_detach(&r);
 	err = err ?: late;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot open /proc/%s as fd %d of process %d: %s", f.path,

@@ -30,7 +30,7 @@ static int release(const struct task_lock *lock)
 	if (trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) < 0)
 		return -errno;
 	err = task_lock_set(&r, lock, F_UNLCK);
-	if (remote_end(&r) < 0)
+	if (remote_detach(&r) < 0)
 		kill(r.tid, SIGKILL);
 	return trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS) < 0 ? -errno : err;
 }

@@ -41,7 +41,7 @@ static bool map_record(void)
 	return bound;
 }
 
-void same_cpu_end(void)
+void unpin_from_tracee_cpu(void)
 {
 	if (!bound || !bound->tid)
 		return;
@@ -52,12 +52,12 @@ void same_cpu_end(void)
 
 void same_cpu_registers_set(pid_t tid)
 {
-	same_cpu_end();
+	unpin_from_tracee_cpu();
 	prepared = tid;
 }
 
 /* A thread without real-time priority, as in a checkpoint, might wait long for one particular CPU. */
-void same_cpu_begin(pid_t tid)
+void pin_to_tracee_cpu(pid_t tid)
 {
 	int cpu = sched_getcpu();
 	cpu_set_t one;

@@ -72,7 +72,7 @@ static bool was_continued(pid_t pid)
 	return info.si_code == CLD_CONTINUED;
 }
 
-void stop_report_note(pid_t tid)
+void stop_report_record(pid_t tid)
 {
 	static void *noted;
 	bool stopped;
@@ -137,7 +137,7 @@ static void consume(struct remote *r, uint64_t signals)
 		uint64_t signals;
 		struct timespec timeout;
 	} args = {.signals = signals};
-	unsigned long at = remote_data(r, &args, sizeof(args));
+	unsigned long at = remote_copy_argument(r, &args, sizeof(args));
 
 	if (at)
 		remote_call(r, SYS_rt_sigtimedwait, at, 0, at + sizeof(args.signals), sizeof(args.signals));
@@ -154,7 +154,7 @@ static void release(const struct stopped *s)
 		remote_call(&parent, SYS_waitid, P_PID, (unsigned long)s->pid, 0,
 			    WSTOPPED | WNOHANG | __WALL);
 	consume(&parent, BIT(SIGCHLD) & ~pending);
-	remote_end(&parent);
+	remote_detach(&parent);
 }
 
 /* Runs the thread until it has delivered its pending SIGSTOP and reports the resulting stop. */
@@ -179,12 +179,12 @@ static void continue_again(const struct stopped *s)
 		kill(child.tid, SIGCONT);
 		consume(&child, BIT(SIGCONT) & ~of_child); /* the child notifies its parent on the way */
 	}
-	remote_end(&child);
+	remote_detach(&child);
 	for (int signal = SIGTSTP; signal <= SIGTTOU; signal++)
 		if (of_child & BIT(signal))
 			kill(child.tid, signal);
 	consume(&parent, BIT(SIGCHLD) & ~of_parent);
-	remote_end(&parent);
+	remote_detach(&parent);
 }
 
 /* Calls fn for the records of a file, children first. */

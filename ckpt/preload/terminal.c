@@ -249,7 +249,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		va_end(more);
 	}
 	huge_pages_before_open(dir, path);
-	fd = (int)syscall(SYS_openat, dir, path, links_open_flags(dir, path, flags), mode);
-	memory_opened(path);
+	fd = (int)syscall(SYS_openat, dir, path, links_adjust_open_flags(dir, path, flags), mode);
+	memory_on_image_opened(path);
 	return fd;
 }

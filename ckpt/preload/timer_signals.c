@@ -63,7 +63,7 @@ static void note_queue(pid_t tid, uint32_t flags)
 }
 
 /* CRIU reads the registers of every thread once more after it has saved the timers. */
-void timer_signals_note(pid_t tid)
+void timer_signals_record(pid_t tid)
 {
 	if (!getenv(EVENTS_SAVE_ENV))
 		return;

@@ -34,15 +34,15 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 	int saved = errno;
 
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS) {
-		blocked_call_note(tid);
-		timer_signals_note(tid);
-		stop_report_note(tid);
+		blocked_call_record(tid);
+		timer_signals_record(tid);
+		stop_report_record(tid);
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
 		same_cpu_registers_set(tid);
 	} else if (request == PTRACE_CONT && data) {
 		interrupt_again(tid);
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
-		same_cpu_begin(tid);
+		pin_to_tracee_cpu(tid);
 	} else if (request == PTRACE_DETACH) {
 		blocked_call_resume(tid);
 		released_locks_keep_stopped(tid);
@@ -55,7 +55,7 @@ static bool release_early(pid_t tid)
 {
 	const bool is_released = stop_report_released(tid);
 
-	same_cpu_end();
+	unpin_from_tracee_cpu();
 	workers_release(tid);
 	return is_released;
 }
@@ -78,7 +78,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	}
 	if (workers_have_requested(request, tid) || (request == PTRACE_DETACH && release_early(tid)))
 		return 0;
-	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vectors_note(tid)) {
+	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vector_registers_save(tid)) {
 		errno = EOPNOTSUPP;
 		return -1;
 	}

@@ -14,17 +14,17 @@ void released_locks_keep_stopped(pid_t tid);
 
 /* same_cpu.c */
 void same_cpu_registers_set(pid_t tid);
-void same_cpu_begin(pid_t tid);
-void same_cpu_end(void);
+void pin_to_tracee_cpu(pid_t tid);
+void unpin_from_tracee_cpu(void);
 
 /* stop_reports.c. stop_report_released() returns true if the thread has already been detached. */
-void stop_report_note(pid_t tid);
+void stop_report_record(pid_t tid);
 bool stop_report_released(pid_t tid);
 /* Returns the mask of the signals that are pending for the whole process. */
 uint64_t pending_signals(pid_t pid);
 
 /* timer_signals.c */
 void timer_signals_dumped(pid_t tid, const siginfo_t *list, long n);
-void timer_signals_note(pid_t tid);
+void timer_signals_record(pid_t tid);
 
 #endif

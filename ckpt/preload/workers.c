@@ -110,7 +110,7 @@ static void offer_child(pid_t parent, pid_t pid)
 	if (!offer.obstacle && !worker_thread_read(pid, &offer.thread))
 		offer.obstacle = WORKER_REGISTERS;
 	if (!offer.obstacle)
-		blocked_call_note(pid);
+		blocked_call_record(pid);
 	TEMP_FAILURE_RETRY(send(MEMORY_STREAM_FD, &offer, sizeof(offer), MSG_NOSIGNAL));
 }
 
@@ -174,7 +174,7 @@ bool workers_open_children(int dir, const char *path, int *fd)
 		return false;
 	if (!tree_do(tfind, offered_parents, tid)) {
 		if (!read_children(dir, path, &children) || children.all.n < WORKERS_FAMILY_MIN ||
-		    children.all.n > WORKERS_FAMILY_MAX || hide_process_of(dir, "") != tid)
+		    children.all.n > WORKERS_FAMILY_MAX || hide_find_process(dir, "") != tid)
 			return false;
 		must(tree_do(tsearch, offered_parents, tid));
 		offer_family(tid, &children);

@@ -13,6 +13,6 @@
  * IPPROTO_UDP) whose state is in `states`, a mask of 1 << TCP_*. `keys` also requests the TCP MD5
  * attribute, at some cost per socket. Returns 0 or -errno.
  */
-int diag_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg);
+int sock_diag_for_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg);
 
 #endif

@@ -35,7 +35,7 @@ void fds_set_sort(struct fds_set *set)
 		qsort(set->names, set->n, sizeof(*set->names), by_name);
 }
 
-bool fds_in(const struct fds_set *set, pid_t inner, int fd)
+bool fds_set_contains(const struct fds_set *set, pid_t inner, int fd)
 {
 	const struct fds_name key = {inner, fd};
 
@@ -80,7 +80,7 @@ void fds_restrict_end(void)
 	restrictions = NULL;
 }
 
-void fds_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
+void fds_for_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
 {
 	const struct fds_restriction *only = fds_restriction(pid);
 	struct dirent *e;
@@ -132,11 +132,11 @@ static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 {
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
-	fds_each_name(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
+	fds_for_each_name(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
 }
 
-void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
-		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
+			 void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	each_fd_of(pid, leave_out, fn, arg);
 }
@@ -181,7 +181,7 @@ static bool is_covered(const struct fds_snapshot *s, const struct ckpt_fd *f)
 {
 	const struct ckpt_fd *before = latest_at(s, f->fd);
 
-	return before && (!S_ISREG(before->st.st_mode) || fds_info(f, "lock: %u") < 0);
+	return before && (!S_ISREG(before->st.st_mode) || fds_read_fdinfo(f, "lock: %u") < 0);
 }
 
 static void examine_fd(void *arg, int fd, bool shared)
@@ -229,7 +229,7 @@ struct fds_snapshot *fds_snapshot(const pid_t *pids)
 	if (!s)
 		return NULL;
 	for (s->pids = pids; *pids; pids++) {
-		uid_t user = fds_user(*pids);
+		uid_t user = fds_process_uid(*pids);
 
 		s->previous = user == last ? s->pid : 0;
 		s->pid = *pids;
@@ -267,7 +267,7 @@ static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_fd *f), voi
 	}
 }
 
-void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
 {
 	if (fds_in_snapshot(pids)) {
 		each_in_snapshot(fn, arg);
@@ -325,7 +325,7 @@ int fds_reopen(const struct ckpt_fd *f)
 	return fd < 0 ? -errno : fd;
 }
 
-int fds_get(const struct ckpt_fd *f)
+int fds_duplicate(const struct ckpt_fd *f)
 {
 	_close_ int own = f->pidfd ? -1 : (int)syscall(SYS_pidfd_open, f->pid, 0);
 	int pidfd = f->pidfd ? *f->pidfd : own, fd;
@@ -369,12 +369,12 @@ pid_t fds_inner_pid(pid_t pid)
 }
 
 /* The owner of /proc/PID cannot be used, because it is root for a non-dumpable process. */
-uid_t fds_user(pid_t pid)
+uid_t fds_process_uid(pid_t pid)
 {
 	return (uid_t)procfs_status(pid, "Uid", 1, -1);
 }
 
-int fds_info(const struct ckpt_fd *f, const char *format)
+int fds_read_fdinfo(const struct ckpt_fd *f, const char *format)
 {
 	char path[64], line[128];
 	unsigned int value;
@@ -390,9 +390,9 @@ int fds_info(const struct ckpt_fd *f, const char *format)
 	return found ? (int)value : -1;
 }
 
-int fds_mode(const struct ckpt_fd *f)
+int fds_access_mode(const struct ckpt_fd *f)
 {
-	int flags = fds_info(f, "flags: %o");
+	int flags = fds_read_fdinfo(f, "flags: %o");
 
 	return flags < 0 ? O_RDWR : flags & O_ACCMODE;
 }

@@ -31,7 +31,7 @@ struct fds_set {
 
 void fds_set_sort(struct fds_set *set);
 /* A NULL set is empty. */
-bool fds_in(const struct fds_set *set, pid_t inner, int fd);
+bool fds_set_contains(const struct fds_set *set, pid_t inner, int fd);
 
 /*
  * Until fds_restrict_end(), iterations visit only these fds of the frozen process, and do not read its
@@ -47,13 +47,13 @@ void fds_restrict(pid_t pid, const int *fds, size_t n);
 const struct fds_restriction *fds_restriction(pid_t pid);
 void fds_restrict_end(void);
 /* Calls fn with /proc/PID/fd and the name of each fd in it. */
-void fds_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg);
+void fds_for_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg);
 
 /* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
-void fds_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
+void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /*
  * A check iterates over the same processes many times, and forked workers may share hundreds of files. While
- * a snapshot of `pids` exists, fds_each() with this very pointer reads nothing from /proc. It also skips an
+ * a snapshot of `pids` exists, fds_for_each() with this very pointer reads nothing from /proc. It also skips an
  * fd that the preceding process has under the same number and user, unless it holds a file lock.
  *
  * If there already is a snapshot, fds_snapshot() returns NULL, which fds_snapshot_end() ignores.
@@ -66,13 +66,13 @@ void fds_snapshot_end(struct fds_snapshot **s);
 bool fds_in_snapshot(const pid_t *pids);
 #define _fds_snapshot_ __attribute__((cleanup(fds_snapshot_end))) struct fds_snapshot
 /*
- * Like fds_each() for one process, but does not read the links. An fd for which leave_out() returns true is
+ * Like fds_for_each() for one process, but does not read the links. An fd for which leave_out() returns true is
  * skipped before it is examined.
  */
-void fds_each_but(pid_t pid, bool (*leave_out)(void *arg, int fd),
-		  void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
+void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
+			 void (*fn)(void *arg, const struct ckpt_fd *f), void *arg);
 /* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
-int fds_get(const struct ckpt_fd *f);
+int fds_duplicate(const struct ckpt_fd *f);
 /* Fills in the device, inode and mode. */
 struct stat fds_socket_stat(const struct open_socket *s);
 /* Returns true if the process holds a lease on the file. Opening the file would signal that process. */
@@ -84,10 +84,10 @@ pid_t fds_inner_pid(pid_t pid);
 /* Also stores the process group and session, which are 0 if they lie outside that namespace. */
 pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session);
 /* Returns the effective UID of the process, or -1 if it cannot be read. */
-uid_t fds_user(pid_t pid);
+uid_t fds_process_uid(pid_t pid);
 /* Scans the fd's fdinfo for one unsigned number with an sscanf() format. Returns -1 if no line matches. */
-int fds_info(const struct ckpt_fd *f, const char *format);
+int fds_read_fdinfo(const struct ckpt_fd *f, const char *format);
 /* Returns O_RDONLY, O_WRONLY or O_RDWR. */
-int fds_mode(const struct ckpt_fd *f);
+int fds_access_mode(const struct ckpt_fd *f);
 
 #endif

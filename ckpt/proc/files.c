@@ -98,33 +98,33 @@ static void visit_known_fd(void *arg, const struct ckpt_fd *fd)
 	if (*f.name != '/' || !is_file(&f.st) || is_mqueue(f.pid, f.fd, &f.st))
 		return;
 	if (w->pid != f.pid)
-		w->user = fds_user(f.pid);
+		w->user = fds_process_uid(f.pid);
 	w->pid = f.pid;
 	f.user = w->user;
 	w->fn(w->arg, &f);
 }
 
-void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
+void files_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
 {
 	bool known = fds_in_snapshot(pids);
 	json_t *mapped = json_object();
 
 	if (known)
-		fds_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
+		fds_for_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
 	for (; pids && *pids; pids++) {
-		struct walk w = {fn, arg, *pids, fds_user(*pids), mapped};
+		struct walk w = {fn, arg, *pids, fds_process_uid(*pids), mapped};
 		_close_ int dir = open_in_proc(*pids, "");
 
 		visit_link(&w, dir, "cwd", -1);
 		visit_link(&w, dir, "root", -1);
 		if (!known)
-			fds_each_name(*pids, visit_fd, &w);
+			fds_for_each_name(*pids, visit_fd, &w);
 		visit_maps(&w);
 	}
 	json_decref(mapped);
 }
 
-int files_open_inside(pid_t pid, const char *path, int flags)
+int files_open_in_app_root(pid_t pid, const char *path, int flags)
 {
 	const char *inner = image_inner(path);
 	char inside[PATH_MAX + 32];
@@ -164,7 +164,7 @@ bool files_is_virtual(const char *path)
 	return false;
 }
 
-bool check_cut_deleted(char *path)
+bool check_strip_deleted_suffix(char *path)
 {
 	size_t len = strlen(path), word = strlen(DELETED);
 

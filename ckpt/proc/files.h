@@ -22,7 +22,7 @@ struct ckpt_file {
  * Calls fn for each file, directory and named pipe that the processes have open, have mapped, or use as
  * working or root directory. A file with several mappings may be reported more than once.
  */
-void files_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
+void files_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
 
 /* Returns true for paths that the kernel or the supervisor provides on every node: /proc, /sys, /dev, a private /tmp. */
 bool files_is_virtual(const char *path);
@@ -30,11 +30,11 @@ bool files_is_virtual(const char *path);
 bool files_is_log(const char *path);
 
 /* If `path` is an absolute path ending in " (deleted)", strips that suffix and returns true. */
-bool check_cut_deleted(char *path);
+bool check_strip_deleted_suffix(char *path);
 /* Returns true if `path` is one of `dirs` or is below one. */
 bool check_in_data_dirs(char *const *dirs, const char *path);
 
 /* Opens a path that /proc shows for the process. Returns a negative value on failure. */
-int files_open_inside(pid_t pid, const char *path, int flags);
+int files_open_in_app_root(pid_t pid, const char *path, int flags);
 
 #endif

@@ -61,7 +61,7 @@ static bool is_among(const pid_t *pids, pid_t pid)
 const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t inode)
 {
 	if (!h->known) {
-		fds_each(pids, add_holder, h);
+		fds_for_each(pids, add_holder, h);
 		finish_index(h);
 	}
 	return find(h, inode);
@@ -71,7 +71,7 @@ static void scan_others(struct holders *h, const pid_t *pids)
 {
 	proc_each_process(e)
 		if (!is_among(pids, e.number))
-			fds_each((pid_t[]){e.number, 0}, add_holder, h);
+			fds_for_each((pid_t[]){e.number, 0}, add_holder, h);
 	finish_index(h);
 }
 

@@ -70,8 +70,8 @@ static const struct peer *find(const struct peers *p, const struct peer *key)
 	return p->n ? bsearch(key, p->sock, p->n, sizeof(*key), by_address) : NULL;
 }
 
-const struct peer *peers_server(const struct peers *p, int protocol, const struct in6_addr *addr,
-				uint16_t port)
+const struct peer *peers_find_server(const struct peers *p, int protocol, const struct in6_addr *addr,
+				     uint16_t port)
 {
 	struct peer key = {.protocol = (uint8_t)protocol, .lport = port, .laddr = *addr};
 
@@ -79,9 +79,10 @@ const struct peer *peers_server(const struct peers *p, int protocol, const struc
 }
 
 /* The wildcard addresses of the two families compare equal, but may belong to different programs. */
-const struct peer *peers_listener(const struct peers *p, const struct peer *child)
+const struct peer *peers_find_listener(const struct peers *p, const struct peer *child)
 {
-	const struct peer *found = peers_server(p, child->protocol, &child->laddr, child->lport), *s = found;
+	const struct peer *found = peers_find_server(p, child->protocol, &child->laddr, child->lport),
+			  *s = found;
 
 	while (s && s > p->sock && by_address(s - 1, found) == 0)
 		s--;
@@ -91,7 +92,7 @@ const struct peer *peers_listener(const struct peers *p, const struct peer *chil
 	return found;
 }
 
-const struct peer *peers_other(const struct peers *p, const struct peer *one)
+const struct peer *peers_find_other_end(const struct peers *p, const struct peer *one)
 {
 	const struct peer key = {.protocol = one->protocol,
 				 .laddr = one->raddr,
@@ -102,16 +103,16 @@ const struct peer *peers_other(const struct peers *p, const struct peer *one)
 
 	if (other || one->protocol == IPPROTO_TCP || !one->rport)
 		return other;
-	return peers_server(p, one->protocol, &one->raddr, one->rport);
+	return peers_find_server(p, one->protocol, &one->raddr, one->rport);
 }
 
-bool peers_loopback(const struct in6_addr *addr)
+bool peers_is_loopback(const struct in6_addr *addr)
 {
 	return IN6_IS_ADDR_LOOPBACK(addr) ||
 	       (IN6_IS_ADDR_V4MAPPED(addr) && addr->s6_addr[12] == IN_LOOPBACKNET);
 }
 
-void peers_name(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
+void peers_describe_endpoint(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
 {
 	char text[INET6_ADDRSTRLEN] = "";
 	bool four = IN6_IS_ADDR_V4MAPPED(addr);

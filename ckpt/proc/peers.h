@@ -35,15 +35,15 @@ void peers_sort(struct peers *p);
  * Returns the other end of a node-local connection, or NULL if it is remote or gone. For UDP, returns the
  * socket that receives the datagrams.
  */
-const struct peer *peers_other(const struct peers *p, const struct peer *one);
+const struct peer *peers_find_other_end(const struct peers *p, const struct peer *one);
 /* Returns the socket that listens or receives datagrams at this address and port, or NULL. */
-const struct peer *peers_server(const struct peers *p, int protocol, const struct in6_addr *addr,
-				uint16_t port);
+const struct peer *peers_find_server(const struct peers *p, int protocol, const struct in6_addr *addr,
+				     uint16_t port);
 /* Returns the listener on which an unaccepted TCP connection waits, or NULL. */
-const struct peer *peers_listener(const struct peers *p, const struct peer *child);
+const struct peer *peers_find_listener(const struct peers *p, const struct peer *child);
 
-bool peers_loopback(const struct in6_addr *addr);
+bool peers_is_loopback(const struct in6_addr *addr);
 /* Formats an address as ADDRESS:PORT or [ADDRESS]:PORT. `port` is in network byte order. */
-void peers_name(const struct in6_addr *addr, uint16_t port, char *out, size_t size);
+void peers_describe_endpoint(const struct in6_addr *addr, uint16_t port, char *out, size_t size);
 
 #endif

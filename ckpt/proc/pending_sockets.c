@@ -35,7 +35,7 @@ int holding_find(struct holding *h, int protocol)
 {
 	uint32_t states = protocol == IPPROTO_TCP ? 1u << TCP_LISTEN : 1u << UNCONNECTED | 1u << CONNECTED;
 
-	return diag_each(protocol, states, false, add_from_diag, h);
+	return sock_diag_for_each(protocol, states, false, add_from_diag, h);
 }
 
 static int by_inode(const void *a, const void *b)
@@ -50,7 +50,7 @@ int holding_connections(struct holding *h)
 	int err;
 
 	h->all = true;
-	err = diag_each(IPPROTO_TCP, CONNECTIONS, false, add_from_diag, h);
+	err = sock_diag_for_each(IPPROTO_TCP, CONNECTIONS, false, add_from_diag, h);
 	if (h->n)
 		qsort(h->sock, h->n, sizeof(*h->sock), by_inode);
 	return err;

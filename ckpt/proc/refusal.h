@@ -52,16 +52,17 @@ struct check {
  * Records a refusal. Pass -1 for no fd and "" for no path. Begin the remedy with "try again" if the state is
  * usually brief; netd then does so itself for a few seconds.
  */
-void check_refuse(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		  const char *remedy);
-void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+void check_add_refusal(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+		       const char *remedy);
+void check_add_fd_refusal(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
 
 /*
  * Records state that is not migrated and that the program can safely run without. The note appears in the
  * output of --dry-run and in the result of a migration or a checkpoint. The arguments are those of
- * check_refuse(), and a path is likewise listed only once for each reason.
+ * check_add_refusal(), and a path is likewise listed only once for each reason.
  */
-void check_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason, const char *remedy);
-void check_note_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+void check_add_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+		    const char *remedy);
+void check_add_fd_note(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
 
 #endif

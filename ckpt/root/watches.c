@@ -113,7 +113,7 @@ static void search_below(const char *top, const char *prefix)
 	nftw(top, visit, DEPTH, FTW_PHYS | FTW_MOUNT);
 }
 
-json_t *root_watched(const pid_t *pids, char *const *data, bool *complete)
+json_t *root_list_watched_paths(const pid_t *pids, char *const *data, bool *complete)
 {
 	bool possible = image_root.file;
 	_fds_snapshot_ *snapshot = NULL;
@@ -125,7 +125,7 @@ json_t *root_watched(const pid_t *pids, char *const *data, bool *complete)
 		return NULL;
 	search = (typeof(search)){.data = data, .inodes = json_object()};
 	snapshot = fds_snapshot(pids);
-	fds_each(pids, collect, NULL);
+	fds_for_each(pids, collect, NULL);
 	if (*search.root)
 		search_below(search.root, IMAGE_ROOT);
 	for (; data && *data; data++)

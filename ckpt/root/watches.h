@@ -13,12 +13,12 @@
 
 /* Parses a line of fdinfo. Returns false unless it describes an inotify watch or a fanotify mark on an inode. */
 bool root_parse_watch(const char *line, unsigned long long *inode, unsigned int *device);
-/* Returns true if root_watched() searches the overlay with the kernel's device number `device`. */
+/* Returns true if root_list_watched_paths() searches the overlay with the kernel's device number `device`. */
 bool root_is_searched(pid_t pid, char *const *data, unsigned int device);
 /*
  * Returns a new array of the watched paths, or NULL if the processes watch nothing in these overlays. `pids` is
  * 0-terminated. Sets *complete to false if a file has no path or if the list is too long for CRIU.
  */
-json_t *root_watched(const pid_t *pids, char *const *data, bool *complete);
+json_t *root_list_watched_paths(const pid_t *pids, char *const *data, bool *complete);
 
 #endif

@@ -59,17 +59,18 @@ static const struct blocker *unix_blocker(const struct sockets *s, const struct 
 		return unix_backlog_is_readable(s, f) ? NULL : &backlog;
 	if (f->socket.error)
 		return &reset;
-	fd = fds_get(f);
+	fd = fds_duplicate(f);
 	/* CRIU would take the message for the end of the queue. */
 	if (f->socket.flags & OPEN_SOCKET_EMPTY && !unix_is_relayed(s, f, fd))
 		return &empty;
-	return fd >= 0 && unix_passes_credentials(fd) && !unix_senders_reachable(s, f, fd) ? &creds : NULL;
+	return fd >= 0 && unix_passes_credentials(fd) && !unix_senders_are_reachable(s, f, fd) ? &creds
+											       : NULL;
 }
 
 /* OpenSSL attaches the TLS ULP to its sockets even if it never installs keys. The kernel then says EBUSY. */
 static bool ulp_is_in_use(const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 
 	for (int direction = TLS_TX; fd >= 0 && direction <= TLS_RX; direction++)
 		if (sockopt_get(fd, SOL_TLS, direction) != -1 || errno != EBUSY)
@@ -77,7 +78,7 @@ static bool ulp_is_in_use(const struct ckpt_fd *f)
 	return false;
 }
 
-const struct blocker *socket_blocker(const struct sockets *s, const struct ckpt_fd *f)
+const struct blocker *socket_find_blocker(const struct sockets *s, const struct ckpt_fd *f)
 {
 	static const struct blocker ulp = {"a TCP upper-layer protocol, such as tls, cannot be migrated",
 					   "disable kernel TLS (kTLS) in the program's configuration"};
@@ -112,18 +113,18 @@ static const struct flagged lost[] = {
 static void note_errors(struct check *c, const struct ckpt_fd *f)
 {
 	const struct open_socket *is = &f->socket;
-	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_get(f) : -1;
+	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_duplicate(f) : -1;
 	bool kept = is_tcp(is) || is_udp(is) || (is->family == AF_UNIX && is->type != SOCK_DGRAM);
 	char reason[128];
 
 	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
-		check_note_fd(c, f, "this socket's error queue is not migrated",
-			      "migrate after the program has read it (MSG_ERRQUEUE)");
+		check_add_fd_note(c, f, "this socket's error queue is not migrated",
+				  "migrate after the program has read it (MSG_ERRQUEUE)");
 	if (!is->error || (kept && (!is_tcp(is) || tcp_error_is_exact(is->error))))
 		return;
 	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",
 		 strerrorname_np(is->error) ?: "", kept ? "becomes ECONNRESET" : "is not migrated");
-	check_note_fd(c, f, reason, "migrate after the program has seen the error");
+	check_add_fd_note(c, f, reason, "migrate after the program has seen the error");
 }
 
 static void note_unread(struct check *c, const struct ckpt_fd *f)
@@ -131,12 +132,12 @@ static void note_unread(struct check *c, const struct ckpt_fd *f)
 	const struct open_socket *is = &f->socket;
 
 	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->split_conns)
-		check_note_fd(c, f,
-			      "unread datagrams from outside the application lose their sender's address",
-			      "migrate after the program has read them, or run `netctl set streams auto`");
+		check_add_fd_note(
+			c, f, "unread datagrams from outside the application lose their sender's address",
+			"migrate after the program has read them, or run `netctl set streams auto`");
 	if (is->family != AF_UNIX && is->family != AF_NETLINK && !is_tcp(is) && !is_udp(is))
-		check_note_fd(c, f, "the unread packets of a raw, ping or packet socket are not migrated",
-			      "migrate after the program has read them");
+		check_add_fd_note(c, f, "the unread packets of a raw, ping or packet socket are not migrated",
+				  "migrate after the program has read them");
 }
 
 /* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
@@ -149,44 +150,44 @@ static bool is_renamed_relative(int fd, int file)
 	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
 	    readlink(fd_path(file).text, kernel, sizeof(kernel) - 1) < 0)
 		return false;
-	check_cut_deleted(kernel);
+	check_strip_deleted_suffix(kernel);
 	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;
 }
 
 static void check_path(struct check *c, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f), file = unix_path_open(fd);
+	_close_ int fd = fds_duplicate(f), file = unix_path_open(fd);
 	char path[PATH_MAX];
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 	struct stat st = {0};
 
 	fstat(file, &st);
 	if (is_renamed_relative(fd, file))
-		check_refuse_fd(c, f,
-				"a socket that was bound to a relative path and renamed cannot be migrated",
-				"configure the program with the socket's absolute path");
+		check_add_fd_refusal(
+			c, f, "a socket that was bound to a relative path and renamed cannot be migrated",
+			"configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
-		check_note_fd(c, f, "additional hard links to this socket's file are not migrated",
-			      "create them on the target with ln, or use symlinks");
+		check_add_fd_note(c, f, "additional hard links to this socket's file are not migrated",
+				  "create them on the target with ln, or use symlinks");
 	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM)
-		check_note_fd(c, f, "this socket's address will include the path of the chroot",
-			      "make receivers within the chroot reply to a configured path");
+		check_add_fd_note(c, f, "this socket's address will include the path of the chroot",
+				  "make receivers within the chroot reply to a configured path");
 }
 
 static void check_one(struct check *c, const struct sockets *s, struct ckpt_fd f)
 {
-	const struct blocker *b = socket_blocker(s, &f);
+	const struct blocker *b = socket_find_blocker(s, &f);
 	char link[32];
 
 	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)f.socket.inode);
 	f.link = link;
 	if (b)
-		check_refuse_fd(c, &f, b->reason, b->remedy);
-	if (owns_path(&f.socket))
+		check_add_fd_refusal(c, &f, b->reason, b->remedy);
+	if (unix_socket_owns_path(&f.socket))
 		check_path(c, &f);
 	for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
 		if (!b && f.socket.flags & lost[i].flag)
-			check_note_fd(c, &f, lost[i].is.reason, lost[i].is.remedy);
+			check_add_fd_note(c, &f, lost[i].is.reason, lost[i].is.remedy);
 	note_errors(c, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);
@@ -209,8 +210,8 @@ void check_socket_state(struct check *c)
 	struct listing l = {.all.relayed = c->split_conns};
 
 	if (!open_sockets_prepare()) {
-		check_refuse(c, 0, -1, "", "the application's sockets cannot be examined",
-			     "allow ssi-run to load BPF programs");
+		check_add_refusal(c, 0, -1, "", "the application's sockets cannot be examined",
+				  "allow ssi-run to load BPF programs");
 		return;
 	}
 	for (const pid_t *p = c->pids; p && *p; p++)

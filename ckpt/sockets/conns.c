@@ -88,7 +88,7 @@ static int check_running_in_flight(const pid_t *pids, char error[CKPT_ERROR_MAX]
 	struct sent s = {0};
 
 	list_unix(&s);
-	fds_each(pids, count_sent, &s);
+	fds_for_each(pids, count_sent, &s);
 	return refuse_sent(&s, error);
 }
 
@@ -251,7 +251,7 @@ static int open_file(const char *dir, int flags, char error[CKPT_ERROR_MAX])
 
 /* ---- operations ---- */
 
-int ckpt_conns_try(const pid_t *pids, char error[CKPT_ERROR_MAX])
+int ckpt_conns_try_export(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	int format = conns_format(), err;
 
@@ -282,7 +282,7 @@ int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_
 				     error);
 }
 
-int ckpt_conns_run(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX])
+int ckpt_conns_resume(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX])
 {
 	return send_request((struct request){SSI_CORE_CMD_RUN, SSI_CORE_A_ADVANCE, advance_ms}, pids, error);
 }

@@ -111,17 +111,17 @@ static int save_unread(struct sockets *s, size_t record, int fd, int bytes)
 		return -ENOMEM;
 	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
-	repair_select(fd, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */
+	tcp_repair_select_queue(fd, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */
 	n = recv(fd, data, (size_t)bytes, MSG_PEEK | MSG_DONTWAIT);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, offset);
 	if (n > 0)
-		record_append(s, record, data, (size_t)n);
+		socket_record_append(s, record, data, (size_t)n);
 	return 0;
 }
 
 int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	struct flow ends;
 	size_t record;
 	int bytes = 0;
@@ -133,10 +133,11 @@ int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
 		return 0;
 	ends = (struct flow){name_of(fd, getsockname), name_of(fd, get_former_peer)};
 	if (ends.remote.port)
-		record_append(s, record_begin(s, RECORD_TCP_ENDS, f, NULL), &ends, sizeof(ends));
+		socket_record_append(s, socket_record_begin(s, RECORD_TCP_ENDS, f, NULL), &ends,
+				     sizeof(ends));
 	if (!f->socket.error)
 		return 0;
-	record = record_begin(s, RECORD_TCP_ERROR, f, NULL);
+	record = socket_record_begin(s, RECORD_TCP_ERROR, f, NULL);
 	return bytes > 0 ? save_unread(s, record, fd, bytes) : 0;
 }
 
@@ -153,9 +154,9 @@ static int start_over(int fd)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 
-	if (repair_begin(fd) < 0 || connect(fd, &none, sizeof(none)) < 0 ||
-	    repair_set_sequence(fd, TCP_SEND_QUEUE, FIRST_SEQ) < 0 ||
-	    repair_set_sequence(fd, TCP_RECV_QUEUE, FIRST_SEQ) < 0)
+	if (tcp_repair_begin(fd) < 0 || connect(fd, &none, sizeof(none)) < 0 ||
+	    tcp_repair_set_sequence(fd, TCP_SEND_QUEUE, FIRST_SEQ) < 0 ||
+	    tcp_repair_set_sequence(fd, TCP_RECV_QUEUE, FIRST_SEQ) < 0)
 		return -errno;
 	sockopt_get(fd, SOL_SOCKET, SO_ERROR);
 	return 0;
@@ -207,10 +208,10 @@ static int connect_flow(int fd, struct flow *f, bool bound, bool ipv4)
 /* The kernel chooses the first sequence number itself if the connection replaces one in TIME_WAIT. */
 static int fail_handshake(int fd, const struct flow *f, int error, const struct icmp_error *e)
 {
-	int err = repair_begin(fd) ?: repair_select(fd, TCP_SEND_QUEUE);
-	uint32_t next = repair_sequence(fd);
+	int err = tcp_repair_begin(fd) ?: tcp_repair_select_queue(fd, TCP_SEND_QUEUE);
+	uint32_t next = tcp_repair_get_sequence(fd);
 
-	repair_end(fd, false);
+	tcp_repair_end(fd, false);
 	if (err)
 		return err;
 	return error == ECONNREFUSED ? inject_segment(f, TH_RST | TH_ACK, 0, next)
@@ -236,9 +237,9 @@ static int queue_received(int fd, const uint8_t *data, size_t len)
 static int reset_connection(int fd, const struct flow *f, const struct record *r, const uint8_t *data)
 {
 	int err = queue_received(fd, data, r->len);
-	uint32_t next = repair_sequence(fd);
+	uint32_t next = tcp_repair_get_sequence(fd);
 
-	repair_end(fd, false);
+	tcp_repair_end(fd, false);
 	if (r->error == EPIPE)
 		inject_segment(f, TH_FIN | TH_ACK, next++, FIRST_SEQ);
 	return inject_segment(f, TH_RST, next, 0) ?: err;
@@ -258,7 +259,7 @@ static int cause_tcp_error(int fd, const struct flow *ends, const struct record 
 
 	/* The handshake is real, so that a program which repeats connect() to learn the result gets the error. */
 	if (in_handshake)
-		repair_end(fd, false);
+		tcp_repair_end(fd, false);
 	err = err ?: connect_flow(fd, &f, bound, ipv4);
 	if (err)
 		return err;
@@ -289,7 +290,7 @@ static int replay_end(int fd, const struct flow *ends, const struct record *r, c
 
 	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
 	err = cause_tcp_error(fd, ends, r, data);
-	repair_end(fd, false);
+	tcp_repair_end(fd, false);
 	if (!r->error)
 		sockopt_get(fd, SOL_SOCKET, SO_ERROR);
 	if (err) /* disconnecting has undone the shutdown */
@@ -369,20 +370,20 @@ static bool take_queued_error(struct sockets *s, size_t record, int fd)
 	struct queued_error q = {.to = endpoint_of(&to), .len = (uint32_t)n};
 
 	if (n >= 0 && read_icmp(&m, &q.icmp)) {
-		record_append(s, record, &q, sizeof(q));
-		record_append(s, record, data, q.len);
+		socket_record_append(s, record, &q, sizeof(q));
+		socket_record_append(s, record, data, q.len);
 	}
 	return n >= 0;
 }
 
 int udp_error_save(struct sockets *s, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	size_t record;
 
 	if (fd < 0)
 		return fd;
-	record = record_begin(s, RECORD_UDP_ERROR, f, NULL);
+	record = socket_record_begin(s, RECORD_UDP_ERROR, f, NULL);
 	if (sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0) /* timestamps could not be put back */
 		return 0;
 	while (take_queued_error(s, record, fd))

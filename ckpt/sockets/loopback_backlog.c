@@ -93,7 +93,7 @@ static bool may_match(const struct caller *c, const struct ckpt_fd *f)
 static void match_client(void *arg, const struct ckpt_fd *f)
 {
 	struct caller *c = arg;
-	_close_ int fd = may_match(c, f) ? fds_get(f) : -1;
+	_close_ int fd = may_match(c, f) ? fds_duplicate(f) : -1;
 	socklen_t own = sizeof(c->own), peer = sizeof(c->peer);
 
 	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&c->own, &own) == 0 &&
@@ -126,10 +126,10 @@ static int read_rest(struct caller *c)
 	int all = 0;
 
 	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 || ioctl(c->fd, SIOCOUTQ, &all) < 0 ||
-	    repair_begin(c->fd) < 0 || repair_select(c->fd, TCP_SEND_QUEUE) < 0)
+	    tcp_repair_begin(c->fd) < 0 || tcp_repair_select_queue(c->fd, TCP_SEND_QUEUE) < 0)
 		return -errno;
 	c->fin = info.tcpi_state != TCP_ESTABLISHED;
-	end = repair_sequence(c->fd) - c->fin;
+	end = tcp_repair_get_sequence(c->fd) - c->fin;
 	if ((int32_t)(end - come) <= 0)
 		return 0;
 	if (info.tcpi_state == TCP_FIN_WAIT1)
@@ -166,9 +166,9 @@ static int disconnect_silently(const struct caller *c)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 
-	if (repair_begin(c->fd) < 0 || (connect(c->fd, &none, sizeof(none)) < 0 && errno != ENOTCONN) ||
+	if (tcp_repair_begin(c->fd) < 0 || (connect(c->fd, &none, sizeof(none)) < 0 && errno != ENOTCONN) ||
 	    (!has_port(c) && bind(c->fd, (const struct sockaddr *)&c->own, size_of(&c->own)) < 0) ||
-	    repair_end(c->fd, false) < 0)
+	    tcp_repair_end(c->fd, false) < 0)
 		return -errno;
 	get_option(c->fd, SOL_SOCKET, SO_ERROR); /* clear the error left by the disconnect */
 	return 0;
@@ -244,7 +244,7 @@ static void release_client(struct caller *c)
 
 /* ---- entry points ---- */
 
-bool ckpt_inner_waits(const char *dir)
+bool ckpt_inner_connections_pending(const char *dir)
 {
 	char path[PATH_MAX];
 
@@ -259,7 +259,7 @@ struct ckpt_inner *ckpt_inner_disconnect(const pid_t *pids, const char *dir)
 	if (!inner)
 		abort();
 	snprintf(inner->dir, sizeof(inner->dir), "%s", dir);
-	inner->open = ckpt_open_read(pids, NULL);
+	inner->open = ckpt_open_sockets_read(pids, NULL);
 	replay_each(dir, CKPT_INNER_FILE, disconnect_record, inner);
 	return inner;
 }
@@ -270,7 +270,7 @@ int ckpt_inner_reconnect(struct ckpt_inner *inner)
 
 	for (size_t i = 0; i < inner->n; i++)
 		release_client(&inner->caller[i]);
-	ckpt_open_free(inner->open);
+	ckpt_open_sockets_free(inner->open);
 	free(inner->caller);
 	free(inner);
 	return err;

@@ -83,7 +83,7 @@ static void read_groups(const char *path, int family)
 		fclose(f);
 }
 
-void groups_read(void)
+void multicast_groups_read(void)
 {
 	n_groups = 0;
 	read_groups("/proc/self/net/igmp", AF_INET);
@@ -121,13 +121,14 @@ void check_multicast(struct check *c, const struct ckpt_fd *f, int fd)
 	for (size_t i = 0; protocol != IPPROTO_UDP && i < n_groups; i++) {
 		if (!is_member(fd, &groups[i], &filter))
 			continue;
-		check_refuse_fd(c, f, "the multicast group membership of a raw socket cannot be migrated",
-				"make the program leave the group, or run it without multicast");
+		check_add_fd_refusal(c, f,
+				     "the multicast group membership of a raw socket cannot be migrated",
+				     "make the program leave the group, or run it without multicast");
 		return;
 	}
 }
 
-void check_add_groups(json_t *files, int fd)
+void check_add_multicast_groups(json_t *files, int fd)
 {
 	struct filter filter;
 	char key[IF_NAMESIZE + 1] = "%";
@@ -152,12 +153,12 @@ static json_t *text_of(const struct sockaddr_storage *addr)
 	return json_string(text);
 }
 
-void groups_note(const struct ckpt_fd *f, int fd)
+void multicast_groups_add_note(const struct ckpt_fd *f, int fd)
 {
 	struct filter filter;
 
 	if (!saved) {
-		groups_read();
+		multicast_groups_read();
 		saved = json_array();
 	}
 	for (size_t i = 0; i < n_groups; i++) {
@@ -177,7 +178,7 @@ void groups_note(const struct ckpt_fd *f, int fd)
 	}
 }
 
-int groups_save(const char *dir)
+int multicast_groups_save(const char *dir)
 {
 	char path[PATH_MAX];
 	int err = 0;
@@ -237,7 +238,7 @@ static pid_t to_host_pid(const pid_t *pids, json_int_t inner)
 	return pids ? *pids : 0;
 }
 
-int groups_load(const pid_t *pids, const char *dir)
+int multicast_groups_load(const pid_t *pids, const char *dir)
 {
 	json_t *all, *g;
 	char path[PATH_MAX];
@@ -250,7 +251,7 @@ int groups_load(const pid_t *pids, const char *dir)
 	{
 		struct ckpt_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),
 				    .fd = (int)field_int(g, "fd")};
-		_close_ int fd = f.pid ? fds_get(&f) : -1;
+		_close_ int fd = f.pid ? fds_duplicate(&f) : -1;
 		int failed = fd < 0 ? 0 : join(fd, g);
 
 		err = err ?: failed;

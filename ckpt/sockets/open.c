@@ -36,7 +36,7 @@ static void list_socket(void *arg, const struct open_socket *s)
 {
 	struct listing *l = arg;
 
-	if (!fds_in(l->carried, l->inner, s->fd))
+	if (!fds_set_contains(l->carried, l->inner, s->fd))
 		put(l,
 		    &(struct ckpt_fd){
 			    .pid = l->pid, .fd = s->fd, .link = "", .st = fds_socket_stat(s), .socket = *s});
@@ -54,7 +54,7 @@ static bool is_listed(void *arg, int fd)
 	const struct ckpt_fd key = {.fd = fd};
 	struct listing *l = arg;
 
-	return fds_in(l->carried, l->inner, fd) ||
+	return fds_set_contains(l->carried, l->inner, fd) ||
 	       (l->to > l->from &&
 		bsearch(&key, l->all->fd + l->from, l->to - l->from, sizeof(key), by_number));
 }
@@ -76,10 +76,10 @@ static void list_process(struct listing *l, pid_t pid)
 	else
 		open_sockets_each(pid, list_socket, l);
 	l->to = l->all->n; /* unlisted sockets are examined like other files */
-	fds_each_but(pid, is_listed, list_one, l);
+	fds_for_each_except(pid, is_listed, list_one, l);
 }
 
-struct ckpt_open *ckpt_open_read(const pid_t *pids, const char *dir)
+struct ckpt_open *ckpt_open_sockets_read(const pid_t *pids, const char *dir)
 {
 	struct fds_set carried = {0};
 	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
@@ -94,7 +94,7 @@ struct ckpt_open *ckpt_open_read(const pid_t *pids, const char *dir)
 	return l.all;
 }
 
-void ckpt_open_free(struct ckpt_open *all)
+void ckpt_open_sockets_free(struct ckpt_open *all)
 {
 	if (all)
 		free(all->fd);

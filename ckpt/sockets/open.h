@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The fd list that ckpt_open_read() returns. */
+/* The fd list that ckpt_open_sockets_read() returns. */
 #ifndef SSI_CKPT_OPEN_H
 #define SSI_CKPT_OPEN_H
 

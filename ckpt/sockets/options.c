@@ -251,7 +251,7 @@ static int new_socket(unsigned int kind)
 		      (kind & STREAM ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
 }
 
-void ckpt_options_prepare(void)
+void ckpt_socket_options_prepare(void)
 {
 	free(saving.record);
 	saving = (struct saving){0};
@@ -308,14 +308,14 @@ static bool may_be_of_kind(const struct ckpt_fd *f, unsigned int of)
 static void save_socket(void *arg, const struct ckpt_fd *f)
 {
 	struct saving *s = arg;
-	_close_ int fd = may_be_of_kind(f, s->of) ? fds_get(f) : -1;
+	_close_ int fd = may_be_of_kind(f, s->of) ? fds_duplicate(f) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
 	const struct value *was = kind & s->of ? fresh_values(kind) : NULL;
 
 	if (!(kind & STREAM) || !f->socket.peer)
 		kind |= IDLE;
 	if (was && kind & DATAGRAM)
-		groups_note(f, fd);
+		multicast_groups_add_note(f, fd);
 	for (size_t i = 0; i < OPTIONS && was; i++) {
 		struct value v;
 
@@ -334,21 +334,21 @@ static void save_all(const struct ckpt_open *all, unsigned int of)
 	open_each(all, save_socket, &saving);
 }
 
-void ckpt_options_streams(const struct ckpt_open *all)
+void ckpt_socket_options_read_tcp(const struct ckpt_open *all)
 {
 	save_defaults(&saving);
 	save_all(all, STREAM);
 	saving.streams = true;
 }
 
-int ckpt_options_save(const struct ckpt_open *all, const char *dir)
+int ckpt_socket_options_save(const struct ckpt_open *all, const char *dir)
 {
 	char path[PATH_MAX];
 	FILE *f;
 	int err = 0;
 
 	if (!saving.streams)
-		ckpt_options_streams(all);
+		ckpt_socket_options_read_tcp(all);
 	save_all(all, DATAGRAM | LOCAL | NETLINK);
 	snprintf(path, sizeof(path), "%s/" CKPT_OPTIONS_FILE, dir);
 	f = fopen(path, "wxe");
@@ -356,7 +356,7 @@ int ckpt_options_save(const struct ckpt_open *all, const char *dir)
 		err = -EIO;
 	if (f && fclose(f) < 0)
 		err = -EIO;
-	return groups_save(dir) ?: err;
+	return multicast_groups_save(dir) ?: err;
 }
 
 /* ---- restore ------------------------------------------------------------------------------ */
@@ -430,14 +430,14 @@ static void end_port_sharing(int listener)
 	socklen_t len = sizeof(at);
 
 	/* In repair mode, bind() succeeds on a port that is in use. */
-	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 && repair_begin(fd) == 0)
+	if (fd >= 0 && getsockname(listener, (struct sockaddr *)&at, &len) == 0 && tcp_repair_begin(fd) == 0)
 		bind(fd, (struct sockaddr *)&at, len);
 }
 
 /* Returns a duplicate of the record's socket, or -1. */
 static int get_socket(const struct ckpt_fd *at)
 {
-	int fd = at->pid ? fds_get(at) : -1;
+	int fd = at->pid ? fds_duplicate(at) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
 
 	if (kind & LISTENER)
@@ -455,7 +455,7 @@ struct defaults {
 
 static void load_default(void *arg, const struct ckpt_fd *f)
 {
-	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_get(f) : -1;
+	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_duplicate(f) : -1;
 	const struct defaults *d = arg;
 
 	if (fd >= 0 && (kind_of(fd) & BASIC) == (unsigned int)d->was->fd)
@@ -485,8 +485,8 @@ static int option_failed(const struct record *r, int err, char error[CKPT_ERROR_
 	return err;
 }
 
-int ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir,
-		      char error[CKPT_ERROR_MAX])
+int ckpt_socket_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir,
+			     char error[CKPT_ERROR_MAX])
 {
 	struct record r, last = {.pid = 0};
 	_free_ pid_t *inner = inner_pids(pids);
@@ -518,7 +518,7 @@ int ckpt_options_load(const struct ckpt_open *all, const pid_t *pids, const char
 		close(fd);
 	if (f)
 		fclose(f);
-	failed = groups_load(pids, dir);
+	failed = multicast_groups_load(pids, dir);
 	if (failed && !err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot rejoin a multicast group");
 	return err ?: failed;

@@ -22,7 +22,7 @@
 static bool holds_fds(const struct ckpt_fd *f)
 {
 	return f->socket.family == AF_UNIX && f->socket.state != TCP_LISTEN &&
-	       f->socket.flags & OPEN_SOCKET_UNREAD && fds_info(f, "scm_fds: %u") > 0;
+	       f->socket.flags & OPEN_SOCKET_UNREAD && fds_read_fdinfo(f, "scm_fds: %u") > 0;
 }
 
 bool passed_any(const struct ckpt_open *all)
@@ -38,10 +38,10 @@ static void activate(int fd, uint32_t advance_ms)
 {
 	struct ckpt_fd own = {.pid = getpid(), .fd = fd, .st.st_mode = S_IFSOCK};
 
-	if (!repair_is_on(fd))
+	if (!tcp_repair_is_on(fd))
 		return;
 	ckpt_advance_clock(&(struct ckpt_open){&own, 1}, advance_ms);
-	repair_end(fd, true);
+	tcp_repair_end(fd, true);
 }
 
 /* Returns false at the end of the queue. */
@@ -70,7 +70,7 @@ static bool activate_next_message(int sock, uint32_t advance_ms)
 
 static void activate_queue(void *advance_ms, const struct ckpt_fd *f)
 {
-	_close_ int sock = holds_fds(f) ? fds_get(f) : -1;
+	_close_ int sock = holds_fds(f) ? fds_duplicate(f) : -1;
 	int offset;
 
 	if (sock < 0)

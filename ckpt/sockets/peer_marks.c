@@ -56,7 +56,7 @@ static struct peer_plan plan_of(const struct planning *p)
 
 static uint64_t field(const struct sock *s, unsigned int number)
 {
-	return criu_field(s->entry, number).value;
+	return criu_read_field(s->entry, number).value;
 }
 
 /* CRIU describes another program's socket as a listening datagram socket. */
@@ -88,8 +88,8 @@ static int read_sockets(struct planning *p)
 
 	all = (struct rpc_reader){p->files, p->files + size};
 	err = err ?: criu_image_begin(&all, CRIU_IMAGE_FILES);
-	while (!err && criu_image_next(&all, &entry) > 0) {
-		struct sock s = {.entry = criu_field(entry, ENTRY_UNIX).bytes,
+	while (!err && criu_image_next_entry(&all, &entry) > 0) {
+		struct sock s = {.entry = criu_read_field(entry, ENTRY_UNIX).bytes,
 				 .identity = PEER_IDENTITY_NOBODY};
 
 		if (!s.entry.at || (field(&s, UNIX_USE) && !is_listener(&s)))
@@ -168,7 +168,7 @@ static bool same_identity(const struct planning *p, const struct peer_actor *a, 
 
 static bool has_name(const struct sock *s)
 {
-	struct rpc_reader name = criu_field(s->entry, UNIX_NAME).bytes;
+	struct rpc_reader name = criu_read_field(s->entry, UNIX_NAME).bytes;
 
 	return name.at != name.end;
 }
@@ -232,7 +232,7 @@ static int put_jobs(FILE *f, const void *planning)
 static void put_mark(void *planning, struct rpc_reader all, struct rpc_reader entry, struct criu_rpc *more)
 {
 	const struct planning *p = planning;
-	const struct sock *s = find(p, criu_field(entry, UNIX_INODE).value);
+	const struct sock *s = find(p, criu_read_field(entry, UNIX_INODE).value);
 	const struct peer_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
 
 	if (!job)
@@ -266,7 +266,7 @@ static int act_as(const struct peer_plan *plan, int actor, pid_t pid)
 	int status = 0;
 
 	if (child == 0)
-		_exit(-peer_plan_act(plan, actor, pid, false));
+		_exit(-peer_plan_execute(plan, actor, pid, false));
 	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
 		return -errno;
 	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
@@ -274,7 +274,7 @@ static int act_as(const struct peer_plan *plan, int actor, pid_t pid)
 
 static bool needs_temporary(const struct peer_job *job, int actor)
 {
-	return peer_job_needs(job, actor) && !job->actor[actor].restored;
+	return peer_job_is_needed(job, actor) && !job->actor[actor].restored;
 }
 
 /* One process handles all jobs of a PID, when the first of them is reached. */

@@ -165,19 +165,19 @@ static int act(const struct peer_job *job, int actor, const struct peer_identity
 	return err ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }
 
-bool peer_job_needs(const struct peer_job *job, int actor)
+bool peer_job_is_needed(const struct peer_job *job, int actor)
 {
 	return actor == 0 ? job->kind != PEER_LISTENER : job->kind == PEER_CONNECTION;
 }
 
-int peer_plan_act(const struct peer_plan *plan, int actor, pid_t pid, bool restored)
+int peer_plan_execute(const struct peer_plan *plan, int actor, pid_t pid, bool restored)
 {
 	int err = 0;
 
 	for (size_t i = 0; !err && i < plan->n; i++) {
 		const struct peer_actor *a = &plan->job[i].actor[actor];
 
-		if (peer_job_needs(&plan->job[i], actor) && a->pid == pid && a->restored == restored)
+		if (peer_job_is_needed(&plan->job[i], actor) && a->pid == pid && a->restored == restored)
 			err = act(&plan->job[i], actor, peer_plan_identity(plan, a));
 	}
 	return err;

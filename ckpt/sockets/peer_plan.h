@@ -66,9 +66,9 @@ int peer_plan_prepare(const char *images, pid_t criu, char error[CKPT_ERROR_MAX]
 int peer_plan_map(struct peer_plan *plan, int images);
 const struct peer_identity *peer_plan_identity(const struct peer_plan *plan, const struct peer_actor *actor);
 /* Returns true if the job needs a call from actor 0 or 1. */
-bool peer_job_needs(const struct peer_job *job, int actor);
+bool peer_job_is_needed(const struct peer_job *job, int actor);
 /* Makes the calls of actor 0 or 1 in all jobs in which it has this PID. Actor 1 waits for actor 0. */
-int peer_plan_act(const struct peer_plan *plan, int actor, pid_t pid, bool restored);
+int peer_plan_execute(const struct peer_plan *plan, int actor, pid_t pid, bool restored);
 /* Takes the two ends of a finished job. */
 int peer_job_take(const struct peer_job *job, int ends[2]);
 

@@ -237,7 +237,7 @@ static uint32_t tcp_get(int fd, int option)
 
 static uint32_t next_seq(int fd, int queue)
 {
-	return repair_select(fd, queue) < 0 ? 0 : repair_sequence(fd);
+	return tcp_repair_select_queue(fd, queue) < 0 ? 0 : tcp_repair_get_sequence(fd);
 }
 
 static void read_negotiated(struct queued *q, int fd, const struct tcp_info *info)
@@ -294,14 +294,14 @@ static bool save_connection(struct saving *s, int fd)
 	if (getsockname(fd, (struct sockaddr *)&own, &len) < 0)
 		return false;
 	len = sizeof(peer);
-	if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0 || repair_begin(fd) < 0)
+	if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0 || tcp_repair_begin(fd) < 0)
 		return false;
 	q.lport = put_sockaddr(&q, q.laddr, &own);
 	q.rport = put_sockaddr(&q, q.raddr, &peer);
 	len = sizeof(info);
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ||
 	    (info.tcpi_state != TCP_ESTABLISHED && info.tcpi_state != TCP_CLOSE_WAIT) ||
-	    repair_select(fd, TCP_RECV_QUEUE) < 0 || !(data = read_data(fd, &q.len)))
+	    tcp_repair_select_queue(fd, TCP_RECV_QUEUE) < 0 || !(data = read_data(fd, &q.len)))
 		return false;
 	q.fin = info.tcpi_state == TCP_CLOSE_WAIT;
 	read_negotiated(&q, fd, &info);
@@ -318,7 +318,7 @@ static void drop(int fd, bool silent)
 	struct linger reset = {.l_onoff = 1};
 
 	if (!silent) {
-		repair_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
+		tcp_repair_set_option(fd, TCP_REPAIR, TCP_REPAIR_OFF);
 		setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	}
 	close(fd);
@@ -352,7 +352,7 @@ static void save_connections(struct saving *s, int listener)
 	}
 }
 
-void ckpt_queues_drop(bool silent)
+void ckpt_socket_queues_drop(bool silent)
 {
 	while (n_taken)
 		drop(taken[--n_taken], silent);
@@ -369,7 +369,7 @@ static void save_socket(void *arg, const struct ckpt_fd *f)
 
 	if (!S_ISSOCK(f->st.st_mode) || !holding_take(&s->holding, f->st.st_ino))
 		return;
-	fd = fds_get(f);
+	fd = fds_duplicate(f);
 	if (fd < 0 || getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0)
 		return;
 	if (type == SOCK_DGRAM)
@@ -390,7 +390,8 @@ static int write_file(const struct records *r, const char *dir, const char *name
 	return fd < 0 || write(fd, r->file, r->len) != (ssize_t)r->len ? -EIO : 0;
 }
 
-int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connections, ckpt_relay_fn *relay)
+int ckpt_socket_queues_save(const struct ckpt_open *all, const char *dir, bool connections,
+			    ckpt_relay_fn *relay)
 {
 	struct saving s = {.connections = connections, .relay = relay};
 	int err = holding_find(&s.holding, IPPROTO_UDP)
@@ -407,7 +408,7 @@ int ckpt_queues_save(const struct ckpt_open *all, const char *dir, bool connecti
 		err = write_file(&s.all, dir, QUEUED_FILE) ?: write_file(&s.inner, dir, CKPT_INNER_FILE)
 			?: write_file(&s.datagrams, dir, CKPT_DATAGRAMS_FILE);
 	if (err)
-		ckpt_queues_drop(false);
+		ckpt_socket_queues_drop(false);
 	free(s.buffer);
 	free(s.holding.sock);
 	free(s.all.file);

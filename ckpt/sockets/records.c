@@ -93,8 +93,8 @@ size_t record_copy(struct sockets *s, const struct record *r)
 	return s->len - sizeof(empty);
 }
 
-size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
-		    const struct ckpt_fd *other)
+size_t socket_record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
+			   const struct ckpt_fd *other)
 {
 	struct record r = {.kind = kind, .error = f->socket.error};
 
@@ -103,7 +103,7 @@ size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_
 	return record_copy(s, &r);
 }
 
-void record_append(struct sockets *s, size_t record, const void *data, size_t len)
+void socket_record_append(struct sockets *s, size_t record, const void *data, size_t len)
 {
 	uint32_t all = (uint32_t)(s->len + len - record - sizeof(struct record));
 
@@ -111,7 +111,7 @@ void record_append(struct sockets *s, size_t record, const void *data, size_t le
 	memcpy(s->records + record + offsetof(struct record, len), &all, sizeof(all));
 }
 
-int records_write(const struct sockets *s, const char *dir)
+int socket_records_write(const struct sockets *s, const char *dir)
 {
 	char path[PATH_MAX];
 	_close_ int fd = -1;
@@ -127,7 +127,7 @@ int records_write(const struct sockets *s, const char *dir)
 
 /* ---- reading ---- */
 
-int records_each(const char *dir, record_fn *fn, void *arg)
+int socket_records_for_each(const char *dir, record_fn *fn, void *arg)
 {
 	_free_ unsigned char *file = NULL;
 	char path[PATH_MAX];
@@ -187,5 +187,5 @@ int record_open(const struct holders_by_pid *h, struct socket_ref ref)
 {
 	const struct ckpt_fd f = {.pid = record_host_pid(h, ref.pid), .fd = ref.fd};
 
-	return f.pid ? fds_get(&f) : -ESRCH;
+	return f.pid ? fds_duplicate(&f) : -ESRCH;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The parts of ckpt_check() that examine sockets. */
+/* The parts of ckpt_find_blockers() that examine sockets. */
 #ifndef SSI_CKPT_SOCKET_CHECKS_H
 #define SSI_CKPT_SOCKET_CHECKS_H
 
@@ -13,17 +13,17 @@
 bool check_closed_with_unread(int fd);
 
 /* Returns true if the IP socket is connected, or was until its connection ended. */
-bool check_has_had_peer(int fd);
+bool check_socket_had_peer(int fd);
 
 /* blockers.c. Records the refusals and notes for state that the BPF iterator reports. */
 void check_socket_state(struct check *c);
 
 /*
- * multicast.c; call groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_groups() adds
- * the interfaces that the socket needs to a ckpt_files() list.
+ * multicast.c; call multicast_groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_multicast_groups() adds
+ * the interfaces that the socket needs to a ckpt_list_needed_files() list.
  */
 void check_multicast(struct check *c, const struct ckpt_fd *f, int fd);
 
-void check_add_groups(json_t *files, int fd);
+void check_add_multicast_groups(json_t *files, int fd);
 
 #endif

@@ -50,7 +50,7 @@ static int get_tcp(const struct ckpt_fd *f)
 
 	if (!S_ISSOCK(f->st.st_mode) || (f->socket.family && !is_known_tcp(&f->socket)))
 		return -1;
-	fd = fds_get(f);
+	fd = fds_duplicate(f);
 	if (fd >= 0 && (f->socket.family || is_tcp(fd)))
 		return fd;
 	if (fd >= 0)
@@ -71,14 +71,14 @@ static void add_backlog(void *arg, const struct ckpt_fd *f)
 		b->waiting += (int)holding_take(&b->holding, f->st.st_ino);
 }
 
-int ckpt_backlog(const pid_t *pids)
+int ckpt_count_unaccepted(const pid_t *pids)
 {
 	struct backlog b = {0};
 
 	if (holding_find(&b.holding, IPPROTO_TCP) == 0 && b.holding.n) {
 		_fds_snapshot_ *snapshot = fds_snapshot(pids);
 
-		fds_each(pids, add_backlog, &b);
+		fds_for_each(pids, add_backlog, &b);
 	}
 	free(b.holding.sock);
 	return b.waiting;
@@ -111,7 +111,7 @@ bool check_closed_with_unread(int fd)
 }
 
 /* Unlike getpeername(), SO_PEERNAME also reports a former peer. It rejects a buffer that is too large. */
-bool check_has_had_peer(int fd)
+bool check_socket_had_peer(int fd)
 {
 	struct sockaddr_in peer;
 	socklen_t len = sizeof(peer);
@@ -148,7 +148,7 @@ static void add_connection(void *arg, const struct ckpt_fd *f)
 	}
 }
 
-int ckpt_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+int ckpt_count_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
 {
 	struct connections c = {0};
 
@@ -164,28 +164,28 @@ static void repair_off(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
-	if (fd < 0 || !repair_is_on(fd))
+	if (fd < 0 || !tcp_repair_is_on(fd))
 		return;
-	repair_set(fd, TCP_REPAIR, TCP_REPAIR_OFF);
+	tcp_repair_set_option(fd, TCP_REPAIR, TCP_REPAIR_OFF);
 	/* Repair mode clears SO_REUSEADDR, without which a server could not rebind its port. */
 	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
-void ckpt_repair_off(const pid_t *pids)
+void ckpt_tcp_repair_disable(const pid_t *pids)
 {
-	fds_each(pids, repair_off, NULL);
+	fds_for_each(pids, repair_off, NULL);
 }
 
 static void repair_on(void *arg, const struct ckpt_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
-	repair_begin(fd);
+	tcp_repair_begin(fd);
 }
 
-void ckpt_repair_on(const pid_t *pids)
+void ckpt_tcp_repair_enable(const pid_t *pids)
 {
-	fds_each(pids, repair_on, NULL);
+	fds_for_each(pids, repair_on, NULL);
 }
 
 #ifndef TCPI_OPT_USEC_TS
@@ -213,7 +213,7 @@ static void advance_clock(void *arg, const struct ckpt_fd *f)
 	struct tcp_info info;
 	int value;
 
-	if (fd < 0 || !repair_is_on(fd) || tcp_state(fd, &info) < 0)
+	if (fd < 0 || !tcp_repair_is_on(fd) || tcp_state(fd, &info) < 0)
 		return;
 	recompute_mss(fd);
 	if (!(info.tcpi_options & TCPI_OPT_TIMESTAMPS))
@@ -244,7 +244,7 @@ static void count_pipe(void *arg, const struct ckpt_fd *f)
 			c->users[i]++;
 }
 
-void ckpt_pipe_users(const struct ckpt_open *all, const uint64_t pipes[3], int users[3])
+void ckpt_count_pipe_users(const struct ckpt_open *all, const uint64_t pipes[3], int users[3])
 {
 	struct pipe_count c = {pipes, users};
 

@@ -48,7 +48,7 @@ static int refuse(const struct ckpt_fd *f, const char *reason, char error[CKPT_E
 static int find_blocker(const struct sockets *s, char error[CKPT_ERROR_MAX])
 {
 	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
-		const struct blocker *b = socket_blocker(s, f);
+		const struct blocker *b = socket_find_blocker(s, f);
 
 		if (b)
 			return refuse(f, b->reason, error);
@@ -58,12 +58,13 @@ static int find_blocker(const struct sockets *s, char error[CKPT_ERROR_MAX])
 
 static void save_path(struct sockets *s, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	char path[PATH_MAX];
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 
 	if (is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED)
-		record_append(s, record_begin(s, RECORD_UNIX_PATH, f, NULL), path, strlen(path));
+		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_PATH, f, NULL), path,
+				     strlen(path));
 }
 
 /* Returns the number of the application's sockets in this socket's accept queue, or -errno. */
@@ -79,7 +80,7 @@ static int save_socket(struct sockets *s, const struct ckpt_fd *f)
 	}
 	if (is->family != AF_UNIX)
 		return 0;
-	if (owns_path(is))
+	if (unix_socket_owns_path(is))
 		save_path(s, f);
 	if (is->error == ECONNRESET && is->type != SOCK_DGRAM) /* unread data is a blocker */
 		return unix_reset_save(s, f);
@@ -127,13 +128,13 @@ int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed
 		return err;
 	err = save_sockets(&s, error);
 	/* The file is also written after an error, because socket_state_undo() reads it. */
-	if (records_write(&s, dir) == 0 || err)
+	if (socket_records_write(&s, dir) == 0 || err)
 		return err;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
 	return -ENOSPC;
 }
 
-void socket_state_leave(void)
+void socket_state_release_source(void)
 {
 	consumed = false;
 	unix_backlog_release(true);
@@ -178,7 +179,7 @@ static int undo_record(void *holders, const struct record *r, const uint8_t *dat
 static int apply(const pid_t *pids, const char *dir, record_fn *fn)
 {
 	struct holders_by_pid h = record_holders(pids);
-	int err = records_each(dir, fn, &h);
+	int err = socket_records_for_each(dir, fn, &h);
 
 	free(h.pair);
 	return err;

@@ -29,7 +29,7 @@ int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed
 /*
  * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
  * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
- * therefore be restored from the images. socket_state_leave() then removes them from the socket.
+ * therefore be restored from the images. socket_state_release_source() then removes them from the socket.
  */
 bool socket_state_takes_datagrams(uint32_t inode, size_t n);
 /* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
@@ -37,7 +37,7 @@ bool socket_state_loses_senders(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
 int socket_state_undo(const pid_t *pids, const char *dir);
 /* Once the application runs elsewhere, discards the migrated connections and datagrams, which would also be relayed. */
-void socket_state_leave(void);
+void socket_state_release_source(void);
 
 /* ---- target ---- */
 

@@ -55,7 +55,7 @@ static int by_inode(const void *a, const void *b)
 
 static const struct patch *patch_of(const struct patches *all, struct rpc_reader sock)
 {
-	const struct patch key = {(uint32_t)criu_field(sock, UNIX_INODE).value,
+	const struct patch key = {(uint32_t)criu_read_field(sock, UNIX_INODE).value,
 				  NULL}; /* also for IP sockets */
 
 	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
@@ -66,18 +66,18 @@ static void list_left_names(struct patches *all, struct rpc_reader entries)
 	struct rpc_reader entry;
 
 	all->left = grow(NULL, &all->left_size, 0, all->n * sizeof(*all->left));
-	while (all->n_left < all->n && criu_image_next(&entries, &entry) > 0) {
-		struct rpc_reader sock = criu_field(entry, ENTRY_UNIX).bytes;
+	while (all->n_left < all->n && criu_image_next_entry(&entries, &entry) > 0) {
+		struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
 		const struct patch *p = patch_of(all, sock);
 
 		if (p && p->path)
-			all->left[all->n_left++] = criu_field(sock, UNIX_NAME).bytes;
+			all->left[all->n_left++] = criu_read_field(sock, UNIX_NAME).bytes;
 	}
 }
 
 static bool has_left_name(const struct patches *all, struct rpc_reader sock)
 {
-	struct rpc_reader name = criu_field(sock, UNIX_NAME).bytes;
+	struct rpc_reader name = criu_read_field(sock, UNIX_NAME).bytes;
 
 	for (const struct rpc_reader *l = all->left; name.at && l < all->left + all->n_left; l++)
 		if (l->end - l->at == name.end - name.at && !memcmp(l->at, name.at, (size_t)(l->end - l->at)))
@@ -120,17 +120,18 @@ static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader
 		rpc_put_int(more, UNIX_PEER, 0);
 		rpc_put_int(more, UNIX_SHUTDOWN, 0);
 		put_no_name(more);
-	} else if (criu_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
-		   criu_field(sock, UNIX_STATE).value == TCP_ESTABLISHED && has_left_name(all, sock)) {
+	} else if (criu_read_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
+		   criu_read_field(sock, UNIX_STATE).value == TCP_ESTABLISHED && has_left_name(all, sock)) {
 		put_no_name(more);
 	}
 }
 
 static bool is_closed_connection(struct rpc_reader sock)
 {
-	return criu_field(sock, INET_STATE).value == TCP_CLOSE &&
-	       criu_field(sock, INET_PROTOCOL).value == IPPROTO_TCP &&
-	       criu_field(sock, INET_TYPE).value == SOCK_STREAM && criu_field(sock, INET_PEER).value;
+	return criu_read_field(sock, INET_STATE).value == TCP_CLOSE &&
+	       criu_read_field(sock, INET_PROTOCOL).value == IPPROTO_TCP &&
+	       criu_read_field(sock, INET_TYPE).value == SOCK_STREAM &&
+	       criu_read_field(sock, INET_PEER).value;
 }
 
 /*
@@ -148,7 +149,7 @@ static void unbind_closed(void *all, struct rpc_reader entries, struct rpc_reade
 int socket_state_patch(const char *dir)
 {
 	struct patches all = {0};
-	int err = records_each(dir, add_patch, &all);
+	int err = socket_records_for_each(dir, add_patch, &all);
 
 	if (!err && all.n) {
 		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);

@@ -64,17 +64,17 @@ void sockets_free(struct sockets *s);
 /* Returns NULL if the socket is not the application's. */
 const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode);
 
-/* `f` and `other` are the sockets of the record; `other` may be NULL. record_append() extends the data. */
-size_t record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
-		    const struct ckpt_fd *other);
-void record_append(struct sockets *s, size_t record, const void *data, size_t len);
+/* `f` and `other` are the sockets of the record; `other` may be NULL. socket_record_append() extends the data. */
+size_t socket_record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
+			   const struct ckpt_fd *other);
+void socket_record_append(struct sockets *s, size_t record, const void *data, size_t len);
 /* Starts a record as a copy of `r`, without its data. */
 size_t record_copy(struct sockets *s, const struct record *r);
-int records_write(const struct sockets *s, const char *dir);
+int socket_records_write(const struct sockets *s, const char *dir);
 
 /* Calls fn for every record, continuing after errors. Returns the first error. The file may be missing. */
 typedef int record_fn(void *arg, const struct record *r, const uint8_t *data);
-int records_each(const char *dir, record_fn *fn, void *arg);
+int socket_records_for_each(const char *dir, record_fn *fn, void *arg);
 
 /* The processes that records refer to. */
 struct holders_by_pid {
@@ -129,7 +129,7 @@ struct unix_address unix_address_of(int fd);
 /* Returns true if the program receives credentials with this socket's messages. */
 bool unix_passes_credentials(int fd);
 /* Returns false if the unread messages cannot be sent again, because their sender is closed or outside. */
-bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd);
+bool unix_senders_are_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd);
 /* Returns true if ssi-streams, and not CRIU, saves the unread messages. */
 bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd);
 int unix_senders_save(struct sockets *s, const struct ckpt_fd *f);
@@ -155,7 +155,7 @@ struct blocker {
 };
 
 /* Returns the reason why the socket cannot be migrated at this moment, or NULL. */
-const struct blocker *socket_blocker(const struct sockets *s, const struct ckpt_fd *f);
+const struct blocker *socket_find_blocker(const struct sockets *s, const struct ckpt_fd *f);
 
 static inline bool is_ip(const struct open_socket *s, int type, int protocol)
 {
@@ -173,7 +173,7 @@ static inline bool is_udp(const struct open_socket *s)
 }
 
 /* An accepted connection shares the file of its listener, but does not own it. */
-static inline bool owns_path(const struct open_socket *s)
+static inline bool unix_socket_owns_path(const struct open_socket *s)
 {
 	return s->flags & OPEN_SOCKET_PATH && (s->type == SOCK_DGRAM || s->state != TCP_ESTABLISHED);
 }

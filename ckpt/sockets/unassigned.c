@@ -13,7 +13,7 @@
 
 bool address_is_specific(const struct in6_addr *address)
 {
-	return !IN6_IS_ADDR_UNSPECIFIED(address) && !peers_loopback(address) &&
+	return !IN6_IS_ADDR_UNSPECIFIED(address) && !peers_is_loopback(address) &&
 	       (!IN6_IS_ADDR_V4MAPPED(address) || address->s6_addr32[3]);
 }
 
@@ -28,7 +28,7 @@ bool address_is_optional(const struct open_socket *s)
 	return address_is_specific(&local) && (s->flags & OPEN_SOCKET_FREEBIND || node_lacks_address(&local));
 }
 
-int unassigned_save(const struct ckpt_open *all, const char *dir)
+int unassigned_addresses_save(const struct ckpt_open *all, const char *dir)
 {
 	const struct open_socket *last = NULL; /* thousands of sockets may have the same address */
 	_fclose_ FILE *list = NULL;

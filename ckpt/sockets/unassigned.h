@@ -21,6 +21,6 @@ bool address_is_specific(const struct in6_addr *address);
 /* Returns true if the socket can be restored on a node that lacks its address. */
 bool address_is_optional(const struct open_socket *s);
 /* Returns 0 or -errno. */
-int unassigned_save(const struct ckpt_open *all, const char *dir);
+int unassigned_addresses_save(const struct ckpt_open *all, const char *dir);
 
 #endif

@@ -56,12 +56,12 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 	q->mixed |= q->outside && c->bytes;
 	if (!q->to)
 		return;
-	record = record_begin(q->to, RECORD_UNIX_CLIENT, q->listener, NULL);
-	record_append(q->to, record, &id, sizeof(id));
-	record_append(q->to, record, messages + c->bytes, c->groups * sizeof(*id.groups));
-	record = record_begin(q->to, RECORD_UNIX_WAITING, q->listener, client);
-	record_append(q->to, record, c, sizeof(*c));
-	record_append(q->to, record, messages, c->bytes);
+	record = socket_record_begin(q->to, RECORD_UNIX_CLIENT, q->listener, NULL);
+	socket_record_append(q->to, record, &id, sizeof(id));
+	socket_record_append(q->to, record, messages + c->bytes, c->groups * sizeof(*id.groups));
+	record = socket_record_begin(q->to, RECORD_UNIX_WAITING, q->listener, client);
+	socket_record_append(q->to, record, c, sizeof(*c));
+	socket_record_append(q->to, record, messages, c->bytes);
 }
 
 bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f)
@@ -81,7 +81,7 @@ int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f)
 		return err ?: -EAGAIN;
 	if (s->relayed && q.drain) {
 		kept = grow(kept, &kept_size, n_kept * sizeof(*kept), sizeof(*kept));
-		kept[n_kept++] = (struct kept){fds_get(f), q.drain};
+		kept[n_kept++] = (struct kept){fds_duplicate(f), q.drain};
 	}
 	return (int)q.own;
 }
@@ -211,12 +211,13 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 
 int unix_reset_save(struct sockets *s, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	_free_ struct peer_identity *id = fd < 0 ? NULL : peer_identity_read(fd);
 
 	if (!id)
 		return fd < 0 ? fd : -ENOMEM;
-	record_append(s, record_begin(s, RECORD_UNIX_RESET, f, NULL), id, peer_identity_size(id));
+	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_RESET, f, NULL), id,
+			     peer_identity_size(id));
 	return 0;
 }
 

@@ -24,7 +24,7 @@ void unix_held_add(const struct ckpt_fd *f, bool own, bool foreign)
 {
 	queues = grow(queues, &queues_size, n_queues * sizeof(*queues), sizeof(*queues));
 	queues[n_queues++] = (struct queue){
-		.inode = (uint32_t)f->socket.inode, .fd = fds_get(f), .own = own, .foreign = foreign};
+		.inode = (uint32_t)f->socket.inode, .fd = fds_duplicate(f), .own = own, .foreign = foreign};
 }
 
 bool socket_state_takes_datagrams(uint32_t inode, size_t n)
@@ -73,7 +73,7 @@ static int rewrite_record(void *rewriting, const struct record *r, const uint8_t
 	struct rewriting *w = rewriting;
 
 	if (r->kind != RECORD_UNIX_SENDER || r->socket.inode != w->inode) {
-		record_append(&w->to, record_copy(&w->to, r), data, r->len);
+		socket_record_append(&w->to, record_copy(&w->to, r), data, r->len);
 	} else if (w->next < w->end) {
 		if (unix_unsent_add(&w->to, r, data, *w->next))
 			w->next->iov_base = NULL;
@@ -85,7 +85,7 @@ static int rewrite_record(void *rewriting, const struct record *r, const uint8_t
 int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
 {
 	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
-	int err = records_each(dir, rewrite_record, &w) ?: records_write(&w.to, dir);
+	int err = socket_records_for_each(dir, rewrite_record, &w) ?: socket_records_write(&w.to, dir);
 
 	sockets_free(&w.to);
 	return err;

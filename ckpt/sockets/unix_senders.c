@@ -58,7 +58,7 @@ static bool has_address(int fd)
 	return getsockname(fd, (struct sockaddr *)&own, &len) == 0 && len > sizeof(own.sun_family);
 }
 
-bool unix_senders_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd)
+bool unix_senders_are_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLRDHUP};
 
@@ -84,8 +84,8 @@ static int by_name(const void *a, const void *b)
 static void list_names(struct sockets *s)
 {
 	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
-		_close_ int fd = f->socket.family == AF_UNIX && f->socket.type == SOCK_DGRAM ? fds_get(f)
-											     : -1;
+		_close_ int fd =
+			f->socket.family == AF_UNIX && f->socket.type == SOCK_DGRAM ? fds_duplicate(f) : -1;
 		struct unix_name n = {.len = sizeof(n.un), .sock = f};
 
 		if (fd < 0 || getsockname(fd, (struct sockaddr *)&n.un, &n.len) < 0)
@@ -186,7 +186,8 @@ static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, st
 		sent.creds = (struct ucred){inner_sender(m.creds.pid), m.creds.uid, m.creds.gid};
 		memcpy(sent.start, iov->iov_base, start_len(sent.len));
 		if (sent.len)
-			record_append(s, record_begin(s, RECORD_UNIX_SENDER, f, sender), &sent, sizeof(sent));
+			socket_record_append(s, socket_record_begin(s, RECORD_UNIX_SENDER, f, sender), &sent,
+					     sizeof(sent));
 	}
 	if (!peer && s->relayed)
 		unix_held_add(f, own, foreign);
@@ -194,7 +195,7 @@ static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, st
 
 int unix_senders_save(struct sockets *s, const struct ckpt_fd *f)
 {
-	_close_ int fd = fds_get(f);
+	_close_ int fd = fds_duplicate(f);
 	bool creds = unix_passes_credentials(fd);
 	int offset, passes, bytes = 0;
 	_free_ void *buffer = NULL;
@@ -202,7 +203,7 @@ int unix_senders_save(struct sockets *s, const struct ckpt_fd *f)
 	if (fd < 0)
 		return fd;
 	if ((!creds && (f->socket.type != SOCK_DGRAM || is_connected(fd))) ||
-	    !unix_senders_reachable(s, f, fd))
+	    !unix_senders_are_reachable(s, f, fd))
 		return 0;
 	ioctl(fd, FIONREAD, &bytes); /* for datagrams, only the first one */
 	bytes += MESSAGE_MAX;
@@ -342,8 +343,8 @@ bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *d
 		return false;
 	unsent.kind = RECORD_UNIX_UNSENT;
 	record = record_copy(s, &unsent);
-	record_append(s, record, &sent, sizeof(sent));
-	record_append(s, record, datagram.iov_base, datagram.iov_len);
+	socket_record_append(s, record, &sent, sizeof(sent));
+	socket_record_append(s, record, datagram.iov_base, datagram.iov_len);
 	return true;
 }
 

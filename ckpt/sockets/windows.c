@@ -44,7 +44,7 @@ enum stream_field {
 
 static uint32_t number(struct rpc_reader stream, enum stream_field field)
 {
-	return (uint32_t)criu_field(stream, field).value;
+	return (uint32_t)criu_read_field(stream, field).value;
 }
 
 /* Returns true if unread data had shrunk the advertised window to less than two segments. */
@@ -56,7 +56,7 @@ static bool was_closed(int dir, const char *name)
 	struct rpc_reader file = {head, head + (n < 0 ? 0 : n)}, stream;
 	int32_t left;
 
-	if (criu_image_begin(&file, CRIU_IMAGE_STREAM) < 0 || criu_image_next(&file, &stream) <= 0)
+	if (criu_image_begin(&file, CRIU_IMAGE_STREAM) < 0 || criu_image_next_entry(&file, &stream) <= 0)
 		return false;
 	left = (int32_t)(number(stream, STREAM_SINCE) + number(stream, STREAM_WINDOW) -
 			 number(stream, STREAM_NEXT));
@@ -113,7 +113,7 @@ static bool get_window(int fd, struct tcp_repair_window *w)
 static void trigger_ack(int fd)
 {
 	struct tcp_repair_window believed, half, now;
-	uint32_t next = repair_sequence(fd);
+	uint32_t next = tcp_repair_get_sequence(fd);
 	int32_t left;
 	char byte;
 
@@ -136,10 +136,10 @@ static void send_window_update(int fd)
 	    peek = get_option(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
 
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
-	repair_begin(fd);
-	repair_select(fd, TCP_RECV_QUEUE);
+	tcp_repair_begin(fd);
+	tcp_repair_select_queue(fd, TCP_RECV_QUEUE);
 	trigger_ack(fd);
-	repair_end(fd, false);
+	tcp_repair_end(fd, false);
 	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, reuse);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
 }
@@ -148,7 +148,7 @@ static void update_socket_once(void *arg, const struct ckpt_fd *f)
 {
 	struct holding *h = arg;
 	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(h, f->st.st_ino) : NULL;
-	_close_ int fd = is && is->waiting ? fds_get(f) : -1;
+	_close_ int fd = is && is->waiting ? fds_duplicate(f) : -1;
 
 	if (fd < 0)
 		return;
@@ -162,6 +162,6 @@ void windows_announce(const char *images)
 	struct holding h = {0};
 
 	if (pids && holding_connections(&h) == 0)
-		fds_each(pids, update_socket_once, &h);
+		fds_for_each(pids, update_socket_once, &h);
 	free(h.sock);
 }

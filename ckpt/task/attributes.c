@@ -61,7 +61,7 @@ SETTER(set_merge_all, SYS_prctl, PRCTL_SET_MEMORY_MERGE, value)
 SETTER(set_mdwe, SYS_prctl, PRCTL_SET_MDWE, value)
 SETTER(set_lock_future, SYS_mlockall, MCL_FUTURE | (value & 2 ? MCL_ONFAULT : 0))
 SETTER(set_policy, SYS_set_mempolicy, was->value[ATTR_POLICY],
-       remote_data(r, &was->value[ATTR_POLICY_NODES], sizeof(value)), NODE_BITS + 1)
+       remote_copy_argument(r, &was->value[ATTR_POLICY_NODES], sizeof(value)), NODE_BITS + 1)
 #ifdef SYS_arch_prctl
 SETTER(set_amx, SYS_arch_prctl, ARCH_REQUEST_FEATURE, FEATURE_AMX)
 #else
@@ -76,7 +76,7 @@ static long set_dump_filter(struct remote *r, const struct task_thread *was, __u
 /* The kernel always allocates the lowest free key, so the unused keys in between are freed afterwards. */
 static long set_pkeys(struct remote *r, const struct task_thread *was, __u64 value)
 {
-	long key = remote_keep_extended(r);
+	long key = remote_save_extended_registers(r);
 	__u64 unused = 0;
 
 	while (key >= 0 && key < 63 && value >> (key + 1) && (key = remote_call(r, SYS_pkey_alloc, 0)) >= 0)

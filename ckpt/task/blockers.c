@@ -24,45 +24,48 @@ static const struct {
 		       const char *remedy);
 	const char *reason, *remedy;
 } traits[TASK_TRAITS] = {
-	[TRAIT_LANDLOCK] = {check_refuse, "a Landlock sandbox cannot be migrated",
+	[TRAIT_LANDLOCK] = {check_add_refusal, "a Landlock sandbox cannot be migrated",
 			    "restart the application without --calls all; it then runs without Landlock"},
-	[TRAIT_OWN_FILES] = {check_refuse, "a thread with its own file descriptor table cannot be migrated",
+	[TRAIT_OWN_FILES] = {check_add_refusal,
+			     "a thread with its own file descriptor table cannot be migrated",
 			     "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_ROOT] = {check_refuse, "a thread with its own root directory cannot be migrated",
+	[TRAIT_OWN_ROOT] = {check_add_refusal, "a thread with its own root directory cannot be migrated",
 			    "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_NAMESPACES] = {check_refuse, "a thread in its own namespace cannot be migrated",
+	[TRAIT_OWN_NAMESPACES] = {check_add_refusal, "a thread in its own namespace cannot be migrated",
 				  "wait until the thread has exited, or " RESTART_THERE},
 	[TRAIT_SHARED_UNDO] =
-		{check_refuse,
+		{check_add_refusal,
 		 "SEM_UNDO adjustments that do not belong to exactly one process (CLONE_SYSVSEM) "
 		 "cannot be migrated",
 		 "make the program use ordinary threads or processes"},
-	[TRAIT_DEADLINE] = {check_refuse,
+	[TRAIT_DEADLINE] = {check_add_refusal,
 			    "a thread with the policy SCHED_DEADLINE or SCHED_EXT cannot be migrated",
 			    "change its policy with chrt first"},
-	[TRAIT_CORE_COOKIE] = {check_refuse, "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated",
-			       RESTART_THERE},
-	[TRAIT_DISPATCH] = {check_refuse,
+	[TRAIT_CORE_COOKIE] = {check_add_refusal,
+			       "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated", RESTART_THERE},
+	[TRAIT_DISPATCH] = {check_add_refusal,
 			    "system call interception (PR_SET_SYSCALL_USER_DISPATCH) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_IO_PORTS] = {check_refuse, "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
+	[TRAIT_IO_PORTS] = {check_add_refusal,
+			    "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_LDT] = {check_refuse, "a local descriptor table (modify_ldt) cannot be migrated",
+	[TRAIT_LDT] = {check_add_refusal, "a local descriptor table (modify_ldt) cannot be migrated",
 		       RESTART_THERE},
 	/* The program created this keyring and knows its keys by serial numbers, which the kernel chooses. */
-	[TRAIT_OWN_KEYRING] = {check_refuse, "a process or thread keyring (keyrings(7)) cannot be migrated",
+	[TRAIT_OWN_KEYRING] = {check_add_refusal,
+			       "a process or thread keyring (keyrings(7)) cannot be migrated",
 			       "make the program keep its keys in memory or in files; for Kerberos, use a "
 			       "FILE: credential cache"},
-	[TRAIT_SESSION_KEYS] = {check_note, "the keys in the session keyring are not migrated",
+	[TRAIT_SESSION_KEYS] = {check_add_note, "the keys in the session keyring are not migrated",
 				"make the program add them again if it needs them"},
 	[TRAIT_EXIT_SIGNAL] =
-		{check_note,
+		{check_add_note,
 		 "a child that was created with another exit signal sends SIGCHLD after migration",
 		 "make its parent wait with __WALL"},
-	[TRAIT_SCHED_HINTS] = {check_note,
+	[TRAIT_SCHED_HINTS] = {check_add_note,
 			       "time slices and utilization clamps (sched_setattr) are not migrated",
 			       "set them again with chrt or uclampset"},
-	[TRAIT_CPU_TIME] = {check_note, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
+	[TRAIT_CPU_TIME] = {check_add_note, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
 			    "measure intervals with CLOCK_MONOTONIC if the program cannot tolerate that"},
 };
 
@@ -112,10 +115,11 @@ static void check_lock_limit(struct check *c, pid_t pid)
 
 	if (prlimit(pid, RLIMIT_MEMLOCK, NULL, &limit) == 0 && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
 	    !may_lock_any_amount(pid))
-		check_refuse(c, pid, -1, "",
-			     "this process has reached its limit of locked memory, and CRIU needs to map its "
-			     "code into it",
-			     "raise the limit with `prlimit --pid PID --memlock=BYTES`");
+		check_add_refusal(
+			c, pid, -1, "",
+			"this process has reached its limit of locked memory, and CRIU needs to map its "
+			"code into it",
+			"raise the limit with `prlimit --pid PID --memlock=BYTES`");
 }
 
 /* ---- all tasks ---- */

@@ -29,7 +29,7 @@ static char *with_sets(struct rpc_reader creds, const struct task_thread *thread
 	FILE *to = must(open_memstream(&text, len));
 	struct rpc_field f;
 
-	for (const unsigned char *at = creds.at; rpc_next(&creds, &f) > 0; at = creds.at)
+	for (const unsigned char *at = creds.at; rpc_next_field(&creds, &f) > 0; at = creds.at)
 		if (f.number != CREDS_PERMITTED && f.number != CREDS_EFFECTIVE)
 			fwrite(at, (size_t)(creds.at - at), 1, to);
 	put_set(to, CREDS_PERMITTED, thread->value[ATTR_CAP_PERMITTED]);
@@ -45,13 +45,13 @@ static int patch_core(int dir, const char *name, pid_t tid, struct tasks *saved)
 	struct rpc_reader core, old_thread, old_creds;
 	const struct task_thread *was;
 	size_t len = 0;
-	int err = criu_image_only(dir, name, CRIU_IMAGE_CORE, &data, &core);
+	int err = criu_image_load_single_entry(dir, name, CRIU_IMAGE_CORE, &data, &core);
 
 	if (err)
 		return err;
-	old_thread = criu_field(core, CORE_THREAD).bytes;
-	old_creds = criu_field(old_thread, THREAD_CREDS).bytes;
-	if (!criu_field(old_creds, CREDS_PROFILE).number)
+	old_thread = criu_read_field(core, CORE_THREAD).bytes;
+	old_creds = criu_read_field(old_thread, THREAD_CREDS).bytes;
+	if (!criu_read_field(old_creds, CREDS_PROFILE).number)
 		return 0;
 	err = saved->threads ? 0 : tasks_load(saved, dir);
 	was = err ? NULL : tasks_find(saved, tid);
@@ -63,7 +63,7 @@ static int patch_core(int dir, const char *name, pid_t tid, struct tasks *saved)
 		return 0; /* readdir() may list a replaced image again */
 	thread = must(criu_replace_field(old_thread, THREAD_CREDS, creds, len, &len));
 	whole = must(criu_replace_field(core, CORE_THREAD, thread, len, &len));
-	return criu_image_replace_only(dir, name, CRIU_IMAGE_CORE, whole, len);
+	return criu_image_replace_single_entry(dir, name, CRIU_IMAGE_CORE, whole, len);
 }
 
 int ckpt_capabilities_patch(const char *images)

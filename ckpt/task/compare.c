@@ -9,7 +9,7 @@
 #define VDSO_DATA_MAX (32 << 10)
 
 /* The target may have split the range into several mappings. */
-__u32 task_range_lacks(const struct task_range *was, const struct tasks *is)
+__u32 task_range_missing_flags(const struct task_range *was, const struct tasks *is)
 {
 	const __u32 all = was->flags | (was->pkey ? RANGE_LACKS_PKEY : 0) |
 			  (was->policy ? RANGE_LACKS_POLICY : 0);
@@ -52,7 +52,7 @@ static int compare_range(const struct task_range *was, const struct tasks *is, c
 			{RANGE_DONT_DUMP, "MADV_DONTDUMP"},
 			{RANGE_LACKS_PKEY, "protection key"},
 			{RANGE_FLOCK, "file lock"}};
-	__u32 lacks = task_range_lacks(was, is) & ~(may_be_vdso_data(was, is) ? RANGE_DONT_DUMP : 0);
+	__u32 lacks = task_range_missing_flags(was, is) & ~(may_be_vdso_data(was, is) ? RANGE_DONT_DUMP : 0);
 
 	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++) {
 		if (!(lacks & required[i].flag))

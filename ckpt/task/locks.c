@@ -18,7 +18,7 @@ static struct task_lock parse_lock(struct rpc_reader entry)
 	int64_t value[LOCK_LENGTH + 1] = {0};
 	struct rpc_field f;
 
-	while (rpc_next(&entry, &f) > 0)
+	while (rpc_next_field(&entry, &f) > 0)
 		if (f.number <= LOCK_LENGTH)
 			value[f.number] = (int64_t)f.value;
 	return (struct task_lock){.pid = (int32_t)value[LOCK_PID],
@@ -42,7 +42,7 @@ int task_locks_load(int images, const char *name, struct task_lock **all, size_t
 		return err == -ENOENT ? 0 : err;
 	file = (struct rpc_reader){data, data + size};
 	err = criu_image_begin(&file, CRIU_IMAGE_LOCKS);
-	while (err >= 0 && (err = criu_image_next(&file, &entry)) > 0) {
+	while (err >= 0 && (err = criu_image_next_entry(&file, &entry)) > 0) {
 		*all = grow(*all, &allocated, *n * sizeof(**all), sizeof(**all));
 		(*all)[(*n)++] = parse_lock(entry);
 	}
@@ -68,7 +68,7 @@ int task_lock_set(struct remote *r, const struct task_lock *lock, int type)
 	if (lock->kind != LOCK_KIND_POSIX && lock->kind != LOCK_KIND_OFD)
 		return -EOPNOTSUPP;
 	return (int)remote_call(r, SYS_fcntl, lock->fd, lock->kind == LOCK_KIND_OFD ? F_OFD_SETLK : F_SETLK,
-				remote_data(r, &range, sizeof(range)));
+				remote_copy_argument(r, &range, sizeof(range)));
 }
 
 const char *task_lock_path(pid_t pid, const struct task_lock *lock, char path[PATH_MAX])
@@ -101,7 +101,7 @@ int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX]
 
 	for (size_t i = 0; !err && i < n; i++) {
 		if (late || all[i].kind == LOCK_KIND_POSIX)
-			err = remote_select(r, all[i].pid) ?: task_lock_set(r, &all[i], all[i].type);
+			err = remote_select_thread(r, all[i].pid) ?: task_lock_set(r, &all[i], all[i].type);
 		if (err)
 			snprintf(error, CKPT_ERROR_MAX, "cannot restore the lock on %.800s: %s",
 				 task_lock_path(r->tid, &all[i], path), task_lock_error(err));

@@ -39,9 +39,9 @@ static void find_locked_fd(void *arg, const struct ckpt_fd *f)
 
 static bool has_locked_fd(const pid_t *pids, pid_t likely, struct lock_search search)
 {
-	fds_each((const pid_t[]){likely, 0}, find_locked_fd, &search);
+	fds_for_each((const pid_t[]){likely, 0}, find_locked_fd, &search);
 	if (!search.found)
-		fds_each(pids, find_locked_fd, &search);
+		fds_for_each(pids, find_locked_fd, &search);
 	return search.found;
 }
 
@@ -106,8 +106,8 @@ void tasks_check_locks(struct check *c, const struct tasks *all)
 		if (!pid || readlink(link, path, sizeof(path) - 1) <= 0 || strcmp(path, last) == 0)
 			continue;
 		memcpy(last, path, sizeof(last));
-		check_refuse(c, pid, -1, path,
-			     "a lock that only a mapping of this file keeps cannot be migrated",
-			     "make the program keep the file open while it holds the lock");
+		check_add_refusal(c, pid, -1, path,
+				  "a lock that only a mapping of this file keeps cannot be migrated",
+				  "make the program keep the file open while it holds the lock");
 	}
 }

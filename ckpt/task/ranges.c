@@ -55,7 +55,8 @@ static long open_mapped(struct remote *r, const struct task_range *range)
 	if (len <= 1 || strncmp(path, root, (size_t)len) != 0)
 		len = 0;
 	/* The link has the mode with which the file was opened. */
-	return remote_call(r, SYS_openat, AT_FDCWD, remote_data(r, path + len, strlen(path + len) + 1),
+	return remote_call(r, SYS_openat, AT_FDCWD,
+			   remote_copy_argument(r, path + len, strlen(path + len) + 1),
 			   (st.st_mode & S_IWUSR ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK);
 }
 
@@ -88,16 +89,18 @@ int task_range_restore(struct remote *r, const struct task_range *was, __u32 lac
 
 	if (lacks & RANGE_FLOCK) {
 		keep_error(&err, map_locked(r, was));
-		lacks = task_range_lacks(was, &(struct tasks){0}); /* the new mapping has no other property */
+		lacks = task_range_missing_flags(
+			was, &(struct tasks){0}); /* the new mapping has no other property */
 	}
 	for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
 		if (lacks & advice[i].flag)
 			keep_error(&err, remote_call(r, SYS_madvise, start, len, advice[i].advice));
 	/* The policy applies to new pages. Moving the restored ones would lengthen the freeze. */
 	if (lacks & RANGE_LACKS_POLICY)
-		keep_error(&err, remote_call(r, SYS_mbind, start, len, was->policy,
-					     remote_data(r, &was->policy_nodes, sizeof(was->policy_nodes)),
-					     NODE_BITS + 1));
+		keep_error(&err,
+			   remote_call(r, SYS_mbind, start, len, was->policy,
+				       remote_copy_argument(r, &was->policy_nodes, sizeof(was->policy_nodes)),
+				       NODE_BITS + 1));
 	if (lacks & (RANGE_LOCKED | RANGE_LOCKED_ON_FAULT))
 		keep_error(&err, remote_call(r, SYS_mlock2, start, len,
 					     was->flags & RANGE_LOCKED_ON_FAULT ? MLOCK_ONFAULT : 0));

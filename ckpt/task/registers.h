@@ -3,7 +3,7 @@
  * The general registers of a stopped thread, and their use in system calls on each architecture.
  *
  * REG_NUMBER selects the call that the instruction SYSCALL_CODE starts. registers_get() and registers_set() return
- * 0, or -1 with errno set. After registers_leave_call(), the kernel has no interrupted call to restart.
+ * 0, or -1 with errno set. After registers_exit_syscall(), the kernel has no interrupted call to restart.
  */
 #ifndef SSI_CKPT_TASK_REGISTERS_H
 #define SSI_CKPT_TASK_REGISTERS_H
@@ -53,7 +53,7 @@ static inline bool registers_are_64_bit(const struct user_regs_struct *regs)
 	return regs->cs == 0x33;
 }
 
-static inline void registers_leave_call(struct user_regs_struct *regs)
+static inline void registers_exit_syscall(struct user_regs_struct *regs)
 {
 	regs->orig_rax = ~0ULL;
 }
@@ -118,7 +118,7 @@ static inline bool registers_are_64_bit(const struct user_regs_struct *regs)
 	return true;
 }
 
-static inline void registers_leave_call(struct user_regs_struct *regs)
+static inline void registers_exit_syscall(struct user_regs_struct *regs)
 {
 }
 

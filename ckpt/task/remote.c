@@ -116,7 +116,7 @@ static unsigned long data_address(const struct remote_saved *saved)
 	return (REG_SP(&saved->regs) - 1) & ~(REMOTE_DATA_MAX - 1UL);
 }
 
-unsigned long remote_data(struct remote *r, const void *data, size_t size)
+unsigned long remote_copy_argument(struct remote *r, const void *data, size_t size)
 {
 	unsigned long address;
 
@@ -130,7 +130,7 @@ unsigned long remote_data(struct remote *r, const void *data, size_t size)
 	return copy(r->tid, true, address, (void *)data, size) ? address : 0;
 }
 
-int remote_keep_extended(struct remote *r)
+int remote_save_extended_registers(struct remote *r)
 {
 	size_t size = EXTENDED_MAX;
 	int err = begin(r) ?: registers(r->tid, PTRACE_GETREGSET, EXTENDED_SET, r->saved->extended, &size);
@@ -140,7 +140,7 @@ int remote_keep_extended(struct remote *r)
 	return err;
 }
 
-int remote_end(struct remote *r)
+int remote_detach(struct remote *r)
 {
 	_free_ struct remote_saved *s = take_ptr(r->saved);
 
@@ -157,10 +157,10 @@ int remote_end(struct remote *r)
 	return 0;
 }
 
-int remote_select(struct remote *r, pid_t saved_tid)
+int remote_select_thread(struct remote *r, pid_t saved_tid)
 {
 	pid_t tid = nested_pid_outer(saved_tid);
-	int err = tid == r->tid ? 0 : remote_end(r);
+	int err = tid == r->tid ? 0 : remote_detach(r);
 
 	r->tid = tid;
 	return err;
@@ -169,7 +169,7 @@ int remote_select(struct remote *r, pid_t saved_tid)
 /* ---- calling ---- */
 
 /* The preloaded hooks would take a ptrace() call for CRIU's own, so this uses the plain system call. */
-int remote_step(pid_t tid, bool *stop_consumed)
+int remote_run_to_syscall(pid_t tid, bool *stop_consumed)
 {
 	int status;
 
@@ -192,7 +192,7 @@ int remote_step(pid_t tid, bool *stop_consumed)
 static void set_call(struct user_regs_struct *regs, unsigned long at, long number,
 		     const unsigned long args[6])
 {
-	registers_leave_call(regs);
+	registers_exit_syscall(regs);
 	REG_IP(regs) = at;
 	REG_NUMBER(regs) = (unsigned long)number;
 	REG_ARG1(regs) = args[0];
@@ -216,6 +216,6 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6])
 	set_call(&regs, r->saved->instruction, number, args);
 	err = registers_set(r->tid, &regs) < 0 ? -errno : 0;
 	for (int stops = 0; !err && stops < 2; stops++) /* the entry and the exit */
-		err = remote_step(r->tid, &r->saved->stop_consumed);
+		err = remote_run_to_syscall(r->tid, &r->saved->stop_consumed);
 	return err ?: registers_get(r->tid, &regs) < 0 ? -errno : (long)REG_RESULT(&regs);
 }

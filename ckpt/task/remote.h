@@ -3,7 +3,7 @@
  * Runs system calls in a thread of a process whose threads are all stopped. The caller, usually CRIU, is the
  * thread's tracer and has suspended its seccomp filters.
  *
- * Nothing touches the thread before the first call. remote_end() then puts back its registers, signal mask
+ * Nothing touches the thread before the first call. remote_detach() then puts back its registers, signal mask
  * and stack, and makes a stop signal pending again if the calls consumed one.
  */
 #ifndef SSI_CKPT_TASK_REMOTE_H
@@ -30,26 +30,26 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6]);
  * Copies an argument into the thread's memory, replacing the previous one. Returns its address there, or 0,
  * with which the system call fails.
  */
-unsigned long remote_data(struct remote *r, const void *data, size_t size);
+unsigned long remote_copy_argument(struct remote *r, const void *data, size_t size);
 
 /*
- * Makes remote_end() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno.
+ * Makes remote_detach() also put back the extended registers, which pkey_alloc() changes. Returns 0 or -errno.
  */
-int remote_keep_extended(struct remote *r);
+int remote_save_extended_registers(struct remote *r);
 
 /*
  * Runs any stopped thread until it enters or leaves a system call. Returns 0 or -errno. A SIGSTOP on the way
  * is suppressed, and the caller must send it again if `stop_consumed` is set.
  */
-int remote_step(pid_t tid, bool *stop_consumed);
+int remote_run_to_syscall(pid_t tid, bool *stop_consumed);
 
 /* Returns 0, or -errno if the thread is damaged and must not resume. `r` can be used again. */
-int remote_end(struct remote *r);
+int remote_detach(struct remote *r);
 
 /*
  * Switches to the thread that has this ID in the images, so that consecutive records of one thread share the
  * set-up. r->tid is then the ID for the caller's own system calls.
  */
-int remote_select(struct remote *r, pid_t saved_tid);
+int remote_select_thread(struct remote *r, pid_t saved_tid);
 
 #endif

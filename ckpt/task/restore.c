@@ -113,7 +113,7 @@ static void correct_attribute(struct restore *s, const struct task_thread *was, 
 static int correct_thread(struct restore *s, const struct task_thread *was)
 {
 	const struct task_thread *is = tasks_find(&s->is, was->tid);
-	int err = is ? remote_select(&s->remote, was->tid) : 0;
+	int err = is ? remote_select_thread(&s->remote, was->tid) : 0;
 
 	if (err || !is)
 		return err;
@@ -153,8 +153,8 @@ static int correct_range(struct restore *s, size_t *next)
 {
 	const struct task_range joined = take_ranges(s, next), *was = &joined;
 	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
-	__u32 lacks = task_range_lacks(was, &s->is);
-	int err = lacks ? remote_select(&s->remote, was->pid) : 0;
+	__u32 lacks = task_range_missing_flags(was, &s->is);
+	int err = lacks ? remote_select_thread(&s->remote, was->pid) : 0;
 
 	if (err || !lacks)
 		return err;
@@ -167,8 +167,9 @@ static int correct_range(struct restore *s, size_t *next)
 
 static int enter_directory(struct remote *r, const struct task_directory *d, char error[CKPT_ERROR_MAX])
 {
-	long err = remote_select(r, d->tid)
-			   ?: remote_call(r, SYS_chdir, remote_data(r, d->path, strlen(d->path) + 1));
+	long err =
+		remote_select_thread(r, d->tid)
+			?: remote_call(r, SYS_chdir, remote_copy_argument(r, d->path, strlen(d->path) + 1));
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -235,7 +236,7 @@ static int restore_late(struct restore *s, const struct late_tasks *late, char e
 	s->was = s->postponed;
 	s->postponed = (struct tasks){0};
 	s->restores_late = true;
-	return remote_end(&s->remote) ?: late->create(error) ?: run_pass(s, error);
+	return remote_detach(&s->remote) ?: late->create(error) ?: run_pass(s, error);
 }
 
 int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERROR_MAX])
@@ -248,7 +249,7 @@ int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERR
 	postpone_late(&s, late);
 	if (!err && s.was.threads)
 		err = open_readers(&s, images) ?: run_pass(&s, error) ?: restore_late(&s, late, error);
-	unfinished = remote_end(&s.remote);
+	unfinished = remote_detach(&s.remote);
 	err = err ?: unfinished;
 	if (err && !*error)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the attributes of the threads: %s",

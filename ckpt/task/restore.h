@@ -25,7 +25,7 @@ int tasks_compare(const struct tasks *was, const struct tasks *is, char error[CK
 /* Returns the flags of `was` that are missing in some part of it, and these two. */
 #define RANGE_LACKS_PKEY   (1U << 30)
 #define RANGE_LACKS_POLICY (1U << 31)
-__u32 task_range_lacks(const struct task_range *was, const struct tasks *is);
+__u32 task_range_missing_flags(const struct task_range *was, const struct tasks *is);
 
 /* ranges.c. Gives a range the properties in `lacks`. Returns 0 or the last -errno. */
 int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks);

@@ -47,7 +47,7 @@ void check_tasks(struct check *c)
 		return;
 	}
 	snprintf(reason, sizeof(reason), UNREADABLE ": %s", strerror(-err));
-	check_refuse(c, c->root, -1, "", reason, NEEDS_BPF);
+	check_add_refusal(c, c->root, -1, "", reason, NEEDS_BPF);
 }
 
 /* ---- CPUs and NUMA nodes ---- */
@@ -95,7 +95,7 @@ static bool has_unix_peers(const pid_t *pids)
 	return found;
 }
 
-json_t *ckpt_tasks_placement(const pid_t *pids)
+json_t *ckpt_tasks_read_affinity(const pid_t *pids)
 {
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};

@@ -19,12 +19,13 @@ static long change_and_return(struct remote *r, const struct task_undo *u, bool 
 	const bool plain_first = (u->amount > 0) == raise_first;
 	const struct sembuf both[2] = {plain_first ? plain : undone, plain_first ? undone : plain};
 
-	return remote_call(r, SYS_semop, (unsigned long)u->set, remote_data(r, both, sizeof(both)), 2);
+	return remote_call(r, SYS_semop, (unsigned long)u->set, remote_copy_argument(r, both, sizeof(both)),
+			   2);
 }
 
 static int restore_one(struct remote *r, const struct task_undo *u)
 {
-	long err = remote_select(r, u->pid) ?: change_and_return(r, u, true);
+	long err = remote_select_thread(r, u->pid) ?: change_and_return(r, u, true);
 
 	return (int)(err == -ERANGE ? change_and_return(r, u, false) : err);
 }

@@ -52,8 +52,8 @@ void worker_draft_free(struct worker_draft *w);
 
 /* survey.c. Calls fn with each running process that has enough children. The list of the children is 0-terminated. */
 typedef void worker_family_fn(void *arg, struct worker_parent *p, const pid_t *children);
-void worker_families_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
-			  void *arg);
+void worker_families_for_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
+			      void *arg);
 
 /* references.c. The answer comes from the last search. */
 void worker_references_find(const pid_t *pids, enum worker_activity activity);

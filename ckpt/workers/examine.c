@@ -221,11 +221,11 @@ static enum worker_obstacle compare_limits(struct worker_draft *w, const struct 
 
 static bool is_large(const struct worker_draft *w, const struct worker_parent *p)
 {
-	if (private_tracks(w->pid))
+	if (private_memory_is_tracked(w->pid))
 		return true;
 	return p->activity == WORKER_IS_RUNNING &&
 	       (uint64_t)procfs_status(w->pid, "RssAnon", 0, 0) << 10 > LARGE_BYTES &&
-	       private_eligible_bytes(w->pid, true);
+	       private_memory_eligible_bytes(w->pid, true);
 }
 
 enum worker_obstacle worker_examine(struct worker_draft *w, const struct worker_parent *p)

@@ -41,7 +41,7 @@ static bool is_stateless_device(const struct stat *st)
 /* Only the dump of a process that CRIU migrates carries the contents of a runtime file. */
 static bool can_be_opened_again(const char *path, const struct stat *st, char *const *data)
 {
-	if (runfiles_place(path) && !check_in_data_dirs(data, path))
+	if (runfiles_relative_path(path) && !check_in_data_dirs(data, path))
 		return false;
 	if (files_is_virtual(path) && strncmp(path, SHM, strlen(SHM)) != 0 && !sandbox_is_private(path))
 		return is_stateless_device(st);

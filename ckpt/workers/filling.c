@@ -100,7 +100,7 @@ static void *serve_requests(void *arg)
 }
 
 /* CRIU's signal handlers expect to run in its only thread. */
-int filling_begin(struct filling *f, char *store, size_t store_pages)
+int page_filling_begin(struct filling *f, char *store, size_t store_pages)
 {
 	sigset_t all, before;
 	int err;
@@ -115,14 +115,14 @@ int filling_begin(struct filling *f, char *store, size_t store_pages)
 	return -err;
 }
 
-void filling_request(struct filling *f, const struct worker_description *w)
+void page_filling_request(struct filling *f, const struct worker_description *w)
 {
 	f->worker = w;
 	f->is_pending = true;
 	sem_post(&f->requested);
 }
 
-int filling_await(struct filling *f)
+int page_filling_await(struct filling *f)
 {
 	if (f->is_pending)
 		TEMP_FAILURE_RETRY(sem_wait(&f->completed));
@@ -130,9 +130,9 @@ int filling_await(struct filling *f)
 	return f->err;
 }
 
-void filling_end(struct filling *f)
+void page_filling_end(struct filling *f)
 {
-	filling_await(f);
-	filling_request(f, NULL);
+	page_filling_await(f);
+	page_filling_request(f, NULL);
 	pthread_join(f->thread, NULL);
 }

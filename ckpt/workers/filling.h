@@ -22,11 +22,11 @@ struct filling {
 };
 
 /* The thread takes the next free PID. Returns 0 or -errno. */
-int filling_begin(struct filling *f, char *store, size_t store_pages);
+int page_filling_begin(struct filling *f, char *store, size_t store_pages);
 /* The worker must be stopped, with all its mappings. Only one request can be pending. */
-void filling_request(struct filling *f, const struct worker_description *w);
+void page_filling_request(struct filling *f, const struct worker_description *w);
 /* Returns the result of the last request. -EBADMSG means that `verify` has found a difference. */
-int filling_await(struct filling *f);
-void filling_end(struct filling *f);
+int page_filling_await(struct filling *f);
+void page_filling_end(struct filling *f);
 
 #endif

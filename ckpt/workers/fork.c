@@ -58,7 +58,7 @@ int workers_load(int images, char error[CKPT_ERROR_MAX])
 
 	if (err == -ENOENT)
 		return 0;
-	err = err ?: open_readers(images) ?: opening_begin(images, &image);
+	err = err ?: open_readers(images) ?: worker_opening_begin(images, &image);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the descriptions of the worker processes: %s",
 			 strerror(-err));
@@ -76,7 +76,7 @@ bool workers_are_described(void)
 	return image.workers.n;
 }
 
-bool workers_include(pid_t pid)
+bool workers_contain_pid(pid_t pid)
 {
 	return sorted_pids.n && bsearch(&pid, sorted_pids.at, sorted_pids.n, sizeof(pid), compare_ints);
 }
@@ -106,8 +106,8 @@ static long share_memory(struct forking *f)
 {
 	struct remote *r = &f->parent;
 	const size_t size = f->channel.size;
-	const long fd =
-		remote_call(r, SYS_memfd_create, remote_data(r, "script", sizeof("script")), MFD_CLOEXEC);
+	const long fd = remote_call(r, SYS_memfd_create, remote_copy_argument(r, "script", sizeof("script")),
+				    MFD_CLOEXEC);
 	long err = fd < 0 ? fd
 			  : remote_call(r, SYS_mmap, WORKER_SCRIPT, WORKER_PAGE, PROT_READ | PROT_EXEC,
 					MAP_SHARED | MAP_FIXED_NOREPLACE, (unsigned long)fd);
@@ -150,7 +150,7 @@ static int set_tracer_options(pid_t pid, long more)
 }
 
 /*
- * If CRIU is killed, an incomplete family must not run; the children inherit that option. remote_end() puts back the
+ * If CRIU is killed, an incomplete family must not run; the children inherit that option. remote_detach() puts back the
  * parent's stack, whose page the children may inherit.
  */
 static int prepare_parent(struct forking *f, const struct worker_description *first,
@@ -166,14 +166,14 @@ static int prepare_parent(struct forking *f, const struct worker_description *fi
 	for (; first < end; first++)
 		if (f->channel.size < script_size(first, &f->channel.parent))
 			f->channel.size = script_size(first, &f->channel.parent);
-	err = err ?: share_memory(f) ?: share_socket(f) ?: remote_end(&f->parent) ?: read_parent(f);
+	err = err ?: share_memory(f) ?: share_socket(f) ?: remote_detach(&f->parent) ?: read_parent(f);
 	return report(f, err, "prepare the parent", f->parent.tid);
 }
 
 static int release_parent(struct forking *f)
 {
 	const long err = remote_call(&f->parent, SYS_close, (unsigned long)f->channel.their_socket)
-				 ?: remote_call(&f->parent, SYS_munmap, WORKER_SCRIPT, f->channel.size) ?: remote_end(&f->parent);
+				 ?: remote_call(&f->parent, SYS_munmap, WORKER_SCRIPT, f->channel.size) ?: remote_detach(&f->parent);
 
 	close(f->channel.socket);
 	munmap(f->channel.memory, f->channel.size);
@@ -253,7 +253,7 @@ static long queue_signal(struct remote *r, const struct worker_signal *pending)
 	unsigned long at;
 
 	memcpy(&info, pending->info, sizeof(pending->info));
-	at = remote_data(r, &info, sizeof(info));
+	at = remote_copy_argument(r, &info, sizeof(info));
 	return pending->is_shared
 		       ? remote_call(r, SYS_rt_sigqueueinfo, pid, (unsigned long)info.si_signo, at)
 		       : remote_call(r, SYS_rt_tgsigqueueinfo, pid, pid, (unsigned long)info.si_signo, at);
@@ -272,19 +272,19 @@ static long finish_thread(const struct forking *f, const struct worker_record *w
 		err = remote_call(&r, SYS_rseq, w->thread.rseq, w->thread.rseq_size, 0,
 				  w->thread.rseq_signature);
 	err = err ?: remote_call(&r, SYS_munmap, WORKER_SCRIPT, f->channel.size);
-	late = remote_end(&r);
+	late = remote_detach(&r);
 	return err ?: late;
 }
 
 static int finish_worker(struct forking *f, const struct worker_description *w)
 {
-	const int err = filling_await(&f->filling);
+	const int err = page_filling_await(&f->filling);
 
 	if (err)
 		snprintf(f->error, CKPT_ERROR_MAX, "%s", f->filling.error);
 	return report(f, err, "copy the memory of", pid_of(w))
 		       ?: report(f, finish_thread(f, w->record), "set the registers and signals of", pid_of(w))
-		       ?: worker_compare(w, &f->channel.parent, f->error);
+		       ?: worker_compare_with_description(w, &f->channel.parent, f->error);
 }
 
 /* ---- all workers ---- */
@@ -298,7 +298,7 @@ static int fork_family(struct forking *f, const struct worker_description *first
 	for (const struct worker_description *w = first; !err && w < end; w++) {
 		err = start_worker(f, w) ?: (w > first ? finish_worker(f, w - 1) : 0) ?: await_script(f, w);
 		if (!err)
-			filling_request(&f->filling, w);
+			page_filling_request(&f->filling, w);
 	}
 	return err ?: finish_worker(f, end - 1) ?: release_parent(f);
 }
@@ -335,13 +335,13 @@ int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, p
 		return 0;
 	/* The thread must not take the PID of a worker. */
 	err = value_write(sorted_pids.at[sorted_pids.n - 1], LAST_PID)
-		      ?: filling_begin(&f.filling, store, store_pages);
+		      ?: page_filling_begin(&f.filling, store, store_pages);
 	if (!report(&f, err, "start the thread that copies the memory of", sorted_pids.at[0])) {
 		err = fork_families(&f);
-		filling_end(&f.filling);
+		page_filling_end(&f.filling);
 	}
 	value_write(last_pid, LAST_PID);
-	opening_end();
+	worker_opening_end();
 	worker_state_free(&f.channel.parent);
 	return err;
 }

@@ -19,6 +19,6 @@ int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, p
 		 char error[CKPT_ERROR_MAX]);
 /* Call after workers_load(). */
 bool workers_are_described(void);
-bool workers_include(pid_t pid);
+bool workers_contain_pid(pid_t pid);
 
 #endif

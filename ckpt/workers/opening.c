@@ -58,13 +58,13 @@ static int load_connections(int images)
 	return holder < 0 ? -errno : 0;
 }
 
-int opening_begin(int images, const struct workers_image *described)
+int worker_opening_begin(int images, const struct workers_image *described)
 {
 	image = described;
 	return load_paths(images) ?: load_connections(images);
 }
 
-void opening_end(void)
+void worker_opening_end(void)
 {
 	close_fd(&holder);
 	fastpath_image_close(&connections);
@@ -93,8 +93,8 @@ static const char *find_difference(const struct worker_file *was, const struct s
 }
 
 /* O_NONBLOCK keeps a FIFO or a lease at that path from blocking CRIU. */
-int opening_file(const struct worker_description *w, uint32_t file, uint32_t flags,
-		 char error[CKPT_ERROR_MAX])
+int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t flags,
+		     char error[CKPT_ERROR_MAX])
 {
 	const struct open_how how = {.flags = flags | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
 				     .resolve = RESOLVE_NO_SYMLINKS};
@@ -169,11 +169,11 @@ static int create_unnamed(const struct worker_description *w, const struct worke
 	}
 }
 
-int opening_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
-		       char error[CKPT_ERROR_MAX])
+int worker_open_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
+			   char error[CKPT_ERROR_MAX])
 {
 	const bool is_named = d->origin == DESCRIPTOR_FILE;
-	_close_ int fd = is_named ? opening_file(w, d->file, d->flags, error) : create_unnamed(w, d);
+	_close_ int fd = is_named ? worker_open_file(w, d->file, d->flags, error) : create_unnamed(w, d);
 
 	if (is_named && (fd < 0 || !d->value || lseek(fd, (off_t)d->value, SEEK_SET) >= 0))
 		return take_fd(fd);

@@ -188,9 +188,9 @@ bool worker_pages_send(struct worker_draft *w, const struct worker_parent *p, bo
 	if (!worker_pages_store() || !worker_frames_read(&frames, w->pid, &w->state))
 		return false;
 	divide_pages(w, &frames, &p->frames, with_checksums);
-	if (!area_cover(store, 0, slots * MEMORY_PAGE))
+	if (!area_cover_range(store, 0, slots * MEMORY_PAGE))
 		sender_fail(-EFBIG, "the worker processes have too much memory");
-	if (sender_error(NULL) || !area_store(store, memory, w->stored.at, w->stored.n))
+	if (sender_error(NULL) || !area_store_pages(store, memory, w->stored.at, w->stored.n))
 		return false;
 	for (struct worker_run *r = w->runs.at; with_checksums && r < vector_end(w->runs); r++)
 		if (!worker_run_checksum(memory, r, &r->checksum))

@@ -27,10 +27,10 @@ void worker_references_find(const pid_t *pids, enum worker_activity activity)
 			add_named(f->subject);
 		}
 	}
-	qsort(named.at, named.n, sizeof(*named.at), tracker_by_pid);
+	qsort(named.at, named.n, sizeof(*named.at), tracker_compare_pids);
 }
 
 bool worker_is_referenced(pid_t inner)
 {
-	return named.n && bsearch(&inner, named.at, named.n, sizeof(*named.at), tracker_by_pid);
+	return named.n && bsearch(&inner, named.at, named.n, sizeof(*named.at), tracker_compare_pids);
 }

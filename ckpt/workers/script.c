@@ -150,7 +150,7 @@ static uint32_t pass_file(struct script *s, int fd)
 
 static uint32_t receive_file(struct script *s, uint32_t file, uint32_t flags)
 {
-	const uint32_t fd = pass_file(s, s->err ?: opening_file(s->w, file, flags, s->error));
+	const uint32_t fd = pass_file(s, s->err ?: worker_open_file(s->w, file, flags, s->error));
 
 	receive_passed(s);
 	return fd;
@@ -199,7 +199,7 @@ static void receive_own(struct script *s)
 
 	for (size_t i = 0; i < w->descriptors.n && !s->err; i++)
 		if (descriptor_is_own(&w->descriptors.at[i]))
-			arrived[i] = pass_file(s, opening_descriptor(w, &w->descriptors.at[i], s->error));
+			arrived[i] = pass_file(s, worker_open_descriptor(w, &w->descriptors.at[i], s->error));
 	receive_passed(s);
 	for (size_t i = w->descriptors.n; i--;)
 		if (descriptor_is_own(&w->descriptors.at[i]))

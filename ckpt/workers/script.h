@@ -31,15 +31,15 @@ int script_write(const struct script_channel *channel, const struct worker_descr
 		 char error[CKPT_ERROR_MAX]);
 
 /* opening.c. The last two return an fd instead of 0. */
-int opening_begin(int images, const struct workers_image *image);
-void opening_end(void);
-int opening_file(const struct worker_description *w, uint32_t file, uint32_t flags,
-		 char error[CKPT_ERROR_MAX]);
-int opening_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
-		       char error[CKPT_ERROR_MAX]);
+int worker_opening_begin(int images, const struct workers_image *image);
+void worker_opening_end(void);
+int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t flags,
+		     char error[CKPT_ERROR_MAX]);
+int worker_open_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
+			   char error[CKPT_ERROR_MAX]);
 
 /* compare.c. The error is -EXDEV. */
-int worker_compare(const struct worker_description *w, const struct worker_state *parent,
-		   char error[CKPT_ERROR_MAX]);
+int worker_compare_with_description(const struct worker_description *w, const struct worker_state *parent,
+				    char error[CKPT_ERROR_MAX]);
 
 #endif

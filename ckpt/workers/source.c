@@ -38,12 +38,12 @@ void workers_start(const struct workers_terms *agreed, pid_t init)
 	snprintf(path, sizeof(path), "/proc/%d/ns/pid", init);
 	if (readers && worker_readers_open(readers) == 0)
 		pid_namespace = open(path, O_RDONLY | O_CLOEXEC);
-	terms.has_fastpath = terms.has_fastpath && fastpath_load() == 0;
+	terms.has_fastpath = terms.has_fastpath && fastpath_load_iterator() == 0;
 }
 
 static struct candidate *find_candidate(pid_t pid)
 {
-	struct candidate **found = tfind(&pid, &by_pid, tracker_by_pid);
+	struct candidate **found = tfind(&pid, &by_pid, tracker_compare_pids);
 
 	return found ? *found : NULL;
 }
@@ -56,12 +56,12 @@ static struct candidate *get_candidate(pid_t pid)
 		return c;
 	c = must(calloc(1, sizeof(*c)));
 	c->draft.pid = pid;
-	must(tsearch(c, &by_pid, tracker_by_pid));
+	must(tsearch(c, &by_pid, tracker_compare_pids));
 	vector_push(candidates, c);
 	return c;
 }
 
-void workers_remove_from(pid_t *pids)
+void workers_remove_from_pids(pid_t *pids)
 {
 	pid_t *to = pids;
 
@@ -113,12 +113,12 @@ static void precopy_family(void *arg, struct worker_parent *p, const pid_t *chil
 		struct candidate *c = get_candidate(*children);
 
 		has_workers |= precopy_pages(c, p);
-		if (private_tracks(*children))
+		if (private_memory_is_tracked(*children))
 			worker_pages_release(&c->draft);
 		c->round = round_number;
 	}
 	if (has_workers && precopy->may_attach)
-		private_attach_parent(p->pid);
+		private_memory_attach_parent(p->pid);
 }
 
 static void forget_unseen(void)
@@ -129,7 +129,7 @@ static void forget_unseen(void)
 		if (c->round == round_number)
 			continue;
 		candidates.at[i] = candidates.at[--candidates.n];
-		tdelete(c, &by_pid, tracker_by_pid);
+		tdelete(c, &by_pid, tracker_compare_pids);
 		worker_pages_release(&c->draft);
 		worker_draft_free(&c->draft);
 		free(c);
@@ -141,7 +141,7 @@ void workers_precopy(const pid_t *pids, bool may_attach, bool (*interrupted)(int
 	if (pid_namespace < 0)
 		return;
 	round_number++;
-	worker_families_each(pids, &terms, precopy_family, &(struct precopy){may_attach, interrupted});
+	worker_families_for_each(pids, &terms, precopy_family, &(struct precopy){may_attach, interrupted});
 	if (!interrupted(0))
 		forget_unseen();
 }
@@ -215,7 +215,8 @@ void workers_end_offers(void)
 void workers_add_to_plan(struct plan *plan)
 {
 	if (frozen.n && worker_pages_store())
-		plan_add(plan, &(struct plan_entry){.kind = PLAN_STORE, .area = worker_pages_store()->id});
+		plan_add_entry(plan,
+			       &(struct plan_entry){.kind = PLAN_STORE, .area = worker_pages_store()->id});
 }
 
 /* Other processes could act on the worker until they were stopped themselves. Only their signals are acceptable.

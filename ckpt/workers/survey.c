@@ -65,8 +65,8 @@ static void visit_families(const pid_t *pids, const struct workers_terms *terms,
 	worker_files_forget();
 }
 
-void worker_families_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
-			  void *arg)
+void worker_families_for_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
+			      void *arg)
 {
 	list_by_parent(pids);
 	visit_families(pids, terms, fn, arg);

@@ -107,7 +107,7 @@ static struct user_regs_struct rewound(struct user_regs_struct regs)
 		regs.rax = regs.orig_rax;
 		regs.rip -= SYSCALL_BYTES;
 	}
-	registers_leave_call(&regs);
+	registers_exit_syscall(&regs);
 	return regs;
 }
 
@@ -175,7 +175,7 @@ int interpreter_start(pid_t pid, uint64_t code, uint64_t calls)
 
 	if (registers_get(pid, &regs) < 0)
 		return -errno;
-	registers_leave_call(&regs);
+	registers_exit_syscall(&regs);
 	regs.rip = code;
 	regs.rbx = calls;
 	regs.rsp = 0;

@@ -88,7 +88,7 @@ size_t worker_verdicts_count_workers(const struct worker_verdicts *v)
 	return n;
 }
 
-pid_t *worker_verdicts_workers(const struct worker_verdicts *v, enum pid_view view)
+pid_t *worker_verdicts_list_worker_pids(const struct worker_verdicts *v, enum pid_view view)
 {
 	pid_t *workers = must(calloc(v->all.n + 1, sizeof(*workers)));
 	size_t n = 0;
@@ -109,9 +109,9 @@ static size_t count_pids(const pid_t *pids)
 	return n;
 }
 
-pid_t *worker_verdicts_others(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids)
+pid_t *worker_verdicts_list_criu_pids(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids)
 {
-	_free_ pid_t *workers = worker_verdicts_workers(v, view);
+	_free_ pid_t *workers = worker_verdicts_list_worker_pids(v, view);
 	pid_t *others = must(calloc(count_pids(pids) + 1, sizeof(*others))), *next = others;
 	const size_t n = count_pids(workers);
 

@@ -30,8 +30,8 @@ struct worker_verdicts worker_verdicts_load(const char *images);
 
 enum pid_view { PIDS_OF_HOST, PIDS_OF_APPLICATION };
 /* Both return a 0-terminated list, which the caller frees. The first one ascends. */
-pid_t *worker_verdicts_workers(const struct worker_verdicts *v, enum pid_view view);
-pid_t *worker_verdicts_others(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids);
+pid_t *worker_verdicts_list_worker_pids(const struct worker_verdicts *v, enum pid_view view);
+pid_t *worker_verdicts_list_criu_pids(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids);
 
 size_t worker_verdicts_count_workers(const struct worker_verdicts *v);
 /* Returns {"forked", "criu", "reasons": [{"reason", "processes", "pid"}]} for an application with these processes. */

@@ -45,7 +45,7 @@ void workers_start(const struct workers_terms *terms, pid_t init);
 /* With `may_attach`, the memory tracker attaches to their parents. */
 void workers_precopy(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms));
 /* Removes the processes that were workers in the last round, or that are workers in the freeze. */
-void workers_remove_from(pid_t *pids);
+void workers_remove_from_pids(pid_t *pids);
 /* Returns the size of the pages that the freeze will compare. */
 uint64_t workers_own_bytes(void);
 void workers_examine_offer(const struct worker_offer *offer);

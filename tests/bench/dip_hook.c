@@ -56,7 +56,7 @@ static void need(bool so, const char *what)
 {
 	if (so)
 		return;
-	fprintf(stderr, "dip-hook: %s: %s; %s\n", what, strerror(errno), dip_bpf_error());
+	fprintf(stderr, "dip-hook: %s: %s; %s\n", what, strerror(errno), dip_bpf_last_error());
 	exit(1);
 }
 
@@ -99,13 +99,13 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	struct dip_mem *m;
 
 	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "cannot load the BPF programs");
-	m = dip_bpf_mem(d);
+	m = dip_bpf_get_tables(d);
 	vip.flags = front ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
 	memcpy(vip.mac, vip_mac, 6);
 	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
 		dip_peer_set(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
-	dip_slot_own(m, 0, true, PORT, 3, 1, false);
+	dip_slot_set_owner(m, 0, true, PORT, 3, 1, false);
 	dip_lease_set(m, ~0ull);
 	return d;
 }
@@ -125,7 +125,7 @@ static uint64_t count_remote_frames(const struct dip_bpf *d)
 {
 	struct dip_stats stats;
 
-	need(!dip_bpf_stats(d, &stats), "cannot read the counters");
+	need(!dip_bpf_read_stats(d, &stats), "cannot read the counters");
 	return stats.reason[DIP_IN][DIP_R_REMOTE] + stats.reason[DIP_IN][DIP_R_FORWARD];
 }
 

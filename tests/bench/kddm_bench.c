@@ -240,7 +240,7 @@ static int measure_listen(char **w)
 
 	if (dip_bpf_open(&bpf, NULL) < 0)
 		die("cannot open netd's BPF maps");
-	mem = dip_bpf_mem(bpf);
+	mem = dip_bpf_get_tables(bpf);
 	for (size_t i = 0; i < n; i++) {
 		uint16_t port = (uint16_t)(atoi(w[1]) + (int)i);
 		int fd = listen_at(port);

@@ -44,9 +44,9 @@ int main(void)
 
 	populate();
 	start = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
-	plan_index(&p);
-	for (; plan_next(&p, &move); moves++)
-		plan_apply(&move);
+	plan_build_index(&p);
+	for (; plan_next_move(&p, &move); moves++)
+		plan_apply_move(&move);
 	printf("%.2f %d\n", (double)(clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - start) / 1e6, moves);
 	return 0;
 }

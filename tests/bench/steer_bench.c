@@ -256,15 +256,15 @@ static void decide_ports(void)
 {
 	struct bench b = bench_new(1, 0, 0);
 
-	dip_slot_own(&b.mem, 0, false, 1, 2, 1, false);
-	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
-	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, 1, 4);
 	measure(&b, "owned", 0, 1, XDP_PASS);
 	measure(&b, "remote", 0, 2, XDP_DROP);
 	measure(&b, "unowned", 0, 3, XDP_DROP);
 	measure(&b, "exception-hit-hot", 0, 4, XDP_DROP);
-	dip_slot_own(&b.mem, 0, false, 5, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 5, 2, 1, false);
 	set_exceptions(&b, 5);
 	measure(&b, "exception-miss-hot", 0, 5, XDP_PASS);
 	bench_free(&b);
@@ -306,8 +306,8 @@ static int groups(int runs)
 {
 	struct bench b = bench_new(1, 0, 0);
 
-	dip_slot_own(&b.mem, 0, false, 1, 2, 1, false);
-	dip_slot_own(&b.mem, 0, false, 2, 3, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
 	share_port(&b, 3, 0);
 	share_port(&b, 4, 1);
 	compare(&b, "share-here", 3, 1, XDP_PASS, runs);
@@ -334,8 +334,8 @@ static void decide_ipv6(void)
 	struct bench b = bench_new(1, 0, 1);
 	unsigned int vip = vip6_add(&b);
 
-	dip_slot_own(&b.mem, vip, false, 1, 2, 1, false);
-	dip_slot_own(&b.mem, vip, false, 2, 3, 1, false);
+	dip_slot_set_owner(&b.mem, vip, false, 1, 2, 1, false);
+	dip_slot_set_owner(&b.mem, vip, false, 2, 3, 1, false);
 	measure(&b, "owned-ipv6", 0, 1, XDP_PASS);
 	measure(&b, "remote-ipv6", 0, 2, XDP_DROP);
 	measure(&b, "unowned-ipv6", 0, 3, XDP_DROP);
@@ -347,14 +347,14 @@ static void decide_flows(const char *label, unsigned int flows)
 	struct bench b = bench_new(flows, 0, 0);
 	char name[64];
 
-	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
 	snprintf(name, sizeof(name), "exception-hit-%s", label);
 	measure(&b, name, 1, 4, XDP_DROP);
 	bench_free(&b);
 	/* Fill the table equally, but look up flows that are not in it. */
 	b = bench_new(flows, flows, 0);
-	dip_slot_own(&b.mem, 0, false, 4, 2, 1, false);
+	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
 	snprintf(name, sizeof(name), "exception-miss-%s", label);
 	measure(&b, name, 1, 4, XDP_PASS);
@@ -441,7 +441,7 @@ static int drop_frames(const char *dev, double seconds, int six)
 	int cpus = libbpf_num_possible_cpus();
 	double took;
 
-	dip_slot_own(&b.mem, vip, true, 2, 3, 1, false);
+	dip_slot_set_owner(&b.mem, vip, true, 2, 3, 1, false);
 	if (bpf_xdp_attach((int)if_nametoindex(dev), bpf_program__fd(b.skel->progs.steer_same),
 			   XDP_FLAGS_DRV_MODE, NULL))
 		die(dev);

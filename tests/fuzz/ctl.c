@@ -9,7 +9,7 @@
 
 static void cmd_echo(void *arg, struct ctl_request *r, json_t *args)
 {
-	ctl_ok(r, json_pack("[O]", args));
+	ctl_reply_ok(r, json_pack("[O]", args));
 }
 
 static void cmd_fail(void *arg, struct ctl_request *r, json_t *args)

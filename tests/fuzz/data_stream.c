@@ -95,7 +95,7 @@ static void send_with_replies(const uint8_t *data, size_t size)
 
 	fuzz_check(!sender != !*error);
 	if (sender) {
-		fuzz_check(!data_sender_pass(sender, DATA_PASS_LAST, error) == !*error);
+		fuzz_check(!data_sender_send_pass(sender, DATA_PASS_LAST, error) == !*error);
 		data_sender_free(sender);
 	}
 	fuzz_close(&s);
@@ -137,7 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_check(futimens(outside[i], (struct timespec[2]){}) == 0 &&
 			   fstat(outside[i], &before[i]) == 0);
 
-	fuzz_check(!data_receive(&target, 1, feed(&s, data, size), complete, error) == !*error);
+	fuzz_check(!data_receive_stream(&target, 1, feed(&s, data, size), complete, error) == !*error);
 	fuzz_close(&s);
 	send_with_replies(data, size);
 

@@ -34,10 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	void *aligned = memcpy(malloc(size ?: 1), data, size);
 	struct fastpath_image im = {0};
 
-	if (fastpath_image_parse(&im, aligned, size) == 0 && fastpath_image_valid(&im)) {
-		for (size_t i = 0; i < fastpath_count(&im, FASTPATH_FD); i++)
+	if (fastpath_image_parse(&im, aligned, size) == 0 && fastpath_image_is_valid(&im)) {
+		for (size_t i = 0; i < fastpath_count_connections(&im, FASTPATH_FD); i++)
 			follow_fd(&im, i);
-		for (size_t i = 0; i < fastpath_count(&im, FASTPATH_EPOLL); i++)
+		for (size_t i = 0; i < fastpath_count_connections(&im, FASTPATH_EPOLL); i++)
 			touch(im.byte + im.epoll[i].text, im.epoll[i].len);
 	}
 	free(aligned);

@@ -77,9 +77,10 @@ static void fill_tables(void)
 	for (unsigned int vip = 0; vip < 4; vip++) {
 		for (unsigned int port = 0; port < 64; port++) {
 			if (port % 4 == 1)
-				dip_slot_own(&mem, vip, port & 8, port, 1 + port % 3, 1, port & 16);
+				dip_slot_set_owner(&mem, vip, port & 8, port, 1 + port % 3, 1, port & 16);
 			else if (port % 4 == 2)
-				dip_slot_hold(&mem, vip, port & 8, port, 1 + port % 3, 1 + port / 4 % 3, 1);
+				dip_slot_set_hold(&mem, vip, port & 8, port, 1 + port % 3, 1 + port / 4 % 3,
+						  1);
 		}
 	}
 	dip_homes_set(&mem, live, 3);

@@ -68,10 +68,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	while (fuzz_next(&s))
 		;
 	shutdown(s.peer, SHUT_WR);
-	err = ckpt_recv(s.fd, path, NULL, NULL, &bytes, error);
+	err = ckpt_receive_images(s.fd, path, NULL, NULL, &bytes, error);
 	fuzz_check(!err == !*error);
 	fuzz_check(bytes <= size * 256 /* maximum LZ4 compression ratio */ &&
-		   (err || ckpt_dir_bytes(path) <= bytes));
+		   (err || ckpt_dir_count_bytes(path) <= bytes));
 	fuzz_check(entries(parent_dir()) == 1);
 	only_files(path);
 	close(s.fd);

@@ -22,8 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	rest = fuzz_image(dir, "mm-3.img", CRIU_IMAGE_MM, data + 1, data + size, data[0]);
 	fuzz_image(dir, "pagemap-3.img", CRIU_IMAGE_PAGEMAP, rest, data + size, size);
 	images = open(dir, O_RDONLY | O_DIRECTORY);
-	if (layout_prepare(&layout, images, &plan) == 0)
-		fuzz_check(layout_prepare(&layout, images, &plan) == 0);
+	if (memory_layout_prepare(&layout, images, &plan) == 0)
+		fuzz_check(memory_layout_prepare(&layout, images, &plan) == 0);
 	free(layout.list);
 	close(images);
 	ckpt_dir_remove(dir);

@@ -11,7 +11,7 @@
 #include "criu.h"
 #include "userland/lib/appfiles/file_lock.h"
 
-void check_refuse_fd(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+void check_add_fd_refusal(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
 {
 }
 
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!fuzz_images(dir, "filelocks.img", 0x54323616, data, size))
 		return 0;
-	err = ckpt_locks_available(dir, error);
+	err = ckpt_check_locks_available(dir, error);
 	fuzz_check(!err == !*error);
 	ckpt_dir_remove(dir);
 	return 0;

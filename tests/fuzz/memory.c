@@ -84,9 +84,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_check(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
 	fuzz_check(write(ends[1], data, size) == (ssize_t)size);
 	shutdown(ends[1], SHUT_WR);
-	if (memory_receive(ends[0], -1, areas) == 0 && (n = read(ends[0], entries, sizeof(entries))) > 0) {
+	if (memory_receive_stream(ends[0], -1, areas) == 0 &&
+	    (n = read(ends[0], entries, sizeof(entries))) > 0) {
 		plan.n = (size_t)n / sizeof(*entries);
-		if (plan_fits(&plan, areas))
+		if (plan_entry_fits(&plan, areas))
 			check_plan(&plan, areas);
 	}
 	for (size_t i = 0; i < MEMORY_AREAS; i++)

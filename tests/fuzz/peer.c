@@ -37,11 +37,11 @@ int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
 void secure_send(struct secure_conn *c, const void *data, size_t len)
 {
 }
-size_t secure_queued(const struct secure_conn *c)
+size_t secure_queued_bytes(const struct secure_conn *c)
 {
 	return 0;
 }
-void secure_end(struct secure_conn *c)
+void secure_close_after_flush(struct secure_conn *c)
 {
 	stream = (struct secure_stream){0};
 }
@@ -92,8 +92,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	peers_new(&params, &p);
 	peers_start(p, NULL);
-	peers_identify(p, 1);
-	peer_handle(p, "f", answer_now, NULL);
+	peers_set_identity(p, 1);
+	peer_register_handler(p, "f", answer_now, NULL);
 	link_new(p, 2, NULL);
 	p->next_id = 1; /* a predictable call ID lets the input reply to the call */
 	peer_call(p, 2, "f", json_null(), 1000, ignore_answer, NULL);

@@ -25,7 +25,7 @@ unsigned int if_nametoindex(const char *name)
 	return (unsigned int)strlen(name);
 }
 
-void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason)
+void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason)
 {
 	fuzz_check(path && *remedy && *reason);
 }

@@ -176,7 +176,7 @@ STUB(throttle)
 
 void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 {
-	run.state = RUN_PAUSED;
+	run.state = RUN_FROZEN_BY_USER;
 	stub_request(rq, args, fd);
 }
 void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)

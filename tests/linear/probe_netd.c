@@ -126,8 +126,8 @@ static int add_one(struct kddm_batch *b, const struct probe_request *q)
 	case PROBE_PUT:
 		return kddm_put(b, probe.set, q->key, key, q->value, value, q->expect);
 	case PROBE_GRAB:
-		return kddm_grab(b, probe.set, q->key, key, q->value, value, q->expect,
-				 member_self(probe.netd->member));
+		return kddm_grab_object(b, probe.set, q->key, key, q->value, value, q->expect,
+					member_own_number(probe.netd->member));
 	case PROBE_REMOVE:
 		return kddm_remove(b, probe.set, q->key, key, q->expect);
 	default: /* PROBE_READ: no version matches, so this no-op only orders the read */
@@ -201,7 +201,7 @@ static void on_home(void *arg, int status)
 static uint32_t pick_responder(struct ask *a)
 {
 	struct kddm_set *nodes = kddm_nodes(probe.netd->kddm);
-	uint32_t self = member_self(probe.netd->member), n = 0, which;
+	uint32_t self = member_own_number(probe.netd->member), n = 0, which;
 	const struct kddm_object *obj;
 
 	kddm_for_each(nodes, obj)
@@ -246,7 +246,8 @@ static void next_claim(struct ask *a)
 	}
 	b = kddm_batch_new(probe.netd->kddm, false);
 	snprintf(key, sizeof(key), "%.40s-%u", a->req.key, a->done);
-	kddm_grab(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT, member_self(probe.netd->member));
+	kddm_grab_object(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT,
+			 member_own_number(probe.netd->member));
 	a->step_ns = probe_now_ns();
 	kddm_submit(b, on_claimed, a);
 }
@@ -283,9 +284,9 @@ static int add_flow_op(struct kddm_batch *b, struct ask *a, uint32_t i)
 	uint64_t value[4] = {1, 2, 3, i};
 
 	if (a->req.op == PROBE_FILL)
-		return kddm_grab(b, probe.set, &key, sizeof(key), value, sizeof(value), KDDM_ANY,
-				 member_self(probe.netd->member));
-	key.vip = member_self(probe.netd->member);
+		return kddm_grab_object(b, probe.set, &key, sizeof(key), value, sizeof(value), KDDM_ANY,
+					member_own_number(probe.netd->member));
+	key.vip = member_own_number(probe.netd->member);
 	key.cport = (uint16_t)(i % 8192); /* overwrite existing keys */
 	key.client = 0;
 	return kddm_put(b, probe.set, &key, sizeof(key), value, 8, KDDM_ANY);
@@ -349,12 +350,12 @@ static void reply_state(struct ask *a)
 	struct probe_state *s = &a->answer.state;
 	struct member_cluster c;
 
-	member_cluster(probe.netd->member, &c);
-	s->self = member_self(probe.netd->member);
+	member_describe_cluster(probe.netd->member, &c);
+	s->self = member_own_number(probe.netd->member);
 	s->leader = c.leader;
 	s->live = c.up;
 	s->voters = c.voters;
-	s->objects = kddm_count(probe.set);
+	s->objects = kddm_count_objects(probe.set);
 	s->applied = c.applied_index;
 	s->removed_ns = probe.removed_ns;
 	s->leader_ns = probe.leader_ns;
@@ -409,7 +410,7 @@ static void handle_request(struct conn *c, const struct probe_request *req)
 	case PROBE_CONF:
 		snprintf(key, sizeof(key), "%.*s", PROBE_TEXT, req->key);
 		snprintf(value, sizeof(value), "%.*s", PROBE_TEXT, req->value);
-		member_conf_set(probe.netd->member, key, value, on_conf, a);
+		member_set_setting(probe.netd->member, key, value, on_conf, a);
 		break;
 	case PROBE_CLEAR:
 		clear_some(a);
@@ -493,7 +494,7 @@ static void poll_leader(uv_timer_t *t)
 	struct member_cluster c;
 
 	(void)t;
-	member_cluster(probe.netd->member, &c);
+	member_describe_cluster(probe.netd->member, &c);
 	if (c.leader == probe.leader)
 		return;
 	probe.leader = c.leader;
@@ -510,7 +511,7 @@ int __wrap_objects_register(struct kddm *k, struct objects *out)
 
 	if (!err)
 		err = kddm_set_register(k, &probe_type, &probe.set);
-	return err ? err : kddm_link(probe.set, &linker, NULL);
+	return err ? err : kddm_add_observer(probe.set, &linker, NULL);
 }
 
 int __real_overview_commands_start(struct netd *n);

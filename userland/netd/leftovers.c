@@ -91,10 +91,10 @@ static void remove_filters(struct rtnl *r)
 	for (unsigned int i = 0; i < DIP_VIPS_MAX; i++) {
 		struct ipaddr addr;
 
-		if (dip_vip_at(dip_bpf_mem(bpf), i, &v))
+		if (dip_vip_at(dip_bpf_get_tables(bpf), i, &v))
 			continue;
 		addr = ipaddr_of(v.family, &v.addr);
-		report(rtnl_filter(r, false, (int)v.ifindex, v.mac), "VIP %s", ipaddr_text(&addr));
+		report(rtnl_set_mac_filter(r, false, (int)v.ifindex, v.mac), "VIP %s", ipaddr_text(&addr));
 	}
 	dip_bpf_close(bpf);
 }
@@ -119,7 +119,7 @@ static void remove_network(void)
 	n = source_reserved_restore();
 	if (n)
 		report(n, "source ports of other nodes in net.ipv4.ip_local_reserved_ports");
-	n = rtnl_purge(r, NULL, NULL);
+	n = rtnl_purge_own_objects(r, NULL, NULL);
 	if (n)
 		report(n, "%d addresses, routes and neighbours", n);
 	n = vip_rules_set(r, NULL, 0);
@@ -318,7 +318,7 @@ int leftovers_unload_core(void)
 	return failed;
 }
 
-int leftovers_run(void)
+int leftovers_remove_all(void)
 {
 	if (refuse_while_running())
 		return 1;

@@ -7,7 +7,7 @@
  * removed. Refuses to run while netd is running. Returns the exit status: 0 if nothing is left, otherwise
  * 1.
  */
-int leftovers_run(void);
+int leftovers_remove_all(void);
 /* Implements `netd --unload-core`, which leaves the data path in place. Returns the exit status. */
 int leftovers_unload_core(void);
 

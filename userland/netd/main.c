@@ -101,8 +101,8 @@ static void on_lease(void *arg, uint64_t expiry_ns)
 {
 	struct netd *n = arg;
 
-	datapath_lease(n->datapath, expiry_ns);
-	fence_lease(n, expiry_ns);
+	datapath_set_lease(n->datapath, expiry_ns);
+	fence_publish_lease(n, expiry_ns);
 }
 
 static void on_ready(void *arg)
@@ -111,10 +111,10 @@ static void on_ready(void *arg)
 
 	moves_hold(n);
 	if (datapath_sync(n->datapath) < 0)
-		log_err("the data path is unavailable: %s", datapath_error(n->datapath));
+		log_err("the data path is unavailable: %s", datapath_last_error(n->datapath));
 	apps_reconcile(n);
 	claims_resync(n->claims);
-	ctl_ready(n->ctl);
+	ctl_set_ready(n->ctl);
 	sd_notify(0, "READY=1");
 }
 
@@ -132,14 +132,14 @@ static void on_status(void *arg, enum member_status status)
 	struct netd *n = arg;
 
 	sd_notifyf(0, "STATUS=%s", member_status_name(status));
-	ctl_publish(n->ctl, "status", json_pack("{ss}", "state", member_status_name(status)));
+	ctl_publish_event(n->ctl, "status", json_pack("{ss}", "state", member_status_name(status)));
 	if (status == MEMBER_LIVE)
-		ctl_quorum(n->ctl);
+		ctl_on_quorum_regained(n->ctl);
 	if (status == MEMBER_IDLE) { /* the node left the cluster, which released its application names */
-		datapath_leave(n->datapath);
+		datapath_leave_cluster(n->datapath);
 		fence_terminate_all(n);
-		fence_lift();
-		apps_leave(n);
+		fence_release_guard();
+		apps_leave_cluster(n);
 		streams_leave();
 	}
 }
@@ -148,7 +148,7 @@ static void on_behind(void *arg, bool behind)
 {
 	struct netd *n = arg;
 
-	datapath_behind(n->datapath, behind);
+	datapath_set_lagging(n->datapath, behind);
 }
 
 static void on_restart(void *arg)
@@ -217,7 +217,7 @@ static void on_resync(struct netd *n)
 
 static void on_claim_known(struct netd *n)
 {
-	claims_answer(n->claims);
+	claims_answer_packet(n->claims);
 }
 
 static void on_settle(struct netd *n, const char *app)
@@ -243,14 +243,14 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 		 "port %u/%s listens on loopback only and is not reachable through the VIP; bind to "
 		 "0.0.0.0 or the VIP to expose it",
 		 port, proto == 17 ? "udp" : "tcp");
-	apps_say(n, app, text);
+	apps_log_to_app(n, app, text);
 }
 
 static const struct claims_events claims_events = {
 	.local = warn_loopback_only,
 	.busy = checkpoint_busy,
 	.refused = apps_refuse_port,
-	.terminated = fence_terminates,
+	.terminated = fence_is_terminating,
 };
 
 /* ---- application events ---- */
@@ -259,30 +259,30 @@ static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	if (!restart_hello(n, k))
 		moves_supervisor_hello(n, k);
-	services_supervisor_changed();
-	jobs_supervisor_changed(n, supervisor_name(k));
+	services_on_supervisor_changed();
+	jobs_on_supervisor_changed(n, supervisor_name(k));
 }
 
 static void on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
 				json_t *event)
 {
 	if (what == SUPERVISOR_EVENT_EXITED)
-		services_app_exited(k, event);
+		services_on_app_exited(k, event);
 	if (what == SUPERVISOR_EVENT_STAGE)
-		services_supervisor_changed();
+		services_on_supervisor_changed();
 	moves_supervisor_event(n, k, what, event);
 }
 
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
 	moves_supervisor_gone(n, k);
-	services_supervisor_changed();
-	jobs_supervisor_changed(n, supervisor_name(k));
+	services_on_supervisor_changed();
+	jobs_on_supervisor_changed(n, supervisor_name(k));
 }
 
 static bool await_volume(struct netd *n, const char *app, volumes_ready_fn *done, void *arg)
 {
-	return volumes_await(n, app, VOLUME_TO_START, done, arg);
+	return volumes_await_ready(n, app, VOLUME_TO_START, done, arg);
 }
 
 static const struct apps_events apps_events = {
@@ -348,7 +348,7 @@ static void on_ready_wait(uv_timer_t *t)
 {
 	struct netd *n = t->data;
 
-	ctl_ready(n->ctl);
+	ctl_set_ready(n->ctl);
 	sd_notify(0, "READY=1");
 }
 
@@ -434,8 +434,8 @@ static int start_member(struct netd *n)
 
 	if (err < 0)
 		return err;
-	n->kddm = member_kddm(n->member);
-	n->peers = member_peers(n->member);
+	n->kddm = member_get_tables(n->member);
+	n->peers = member_get_peers(n->member);
 	ctl_set_gate(n->ctl, &ctl_gate, n);
 	return objects_register(n->kddm, &n->sets);
 }
@@ -475,7 +475,7 @@ static int start_parts(struct netd *n)
 		{"jobs", jobs_start},
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
-		{"freeze", freeze_start},
+		{"freeze", freeze_commands_start},
 		{"restarts", restart_start},
 		{"membership commands", membership_commands_start},
 		{"setting commands", setting_commands_start},
@@ -487,7 +487,7 @@ static int start_parts(struct netd *n)
 		{"stats", stats_start},
 		{"processes", processes_start},
 		{"trace", trace_start},
-		{"held connections", held_start},
+		{"held connections", relayed_queries_start},
 		{"metrics", metrics_start},
 	};
 
@@ -515,7 +515,7 @@ static int run(struct netd *n)
 	main_state.term.data = main_state.intr.data = main_state.ready_wait.data = n;
 	if (make_dirs() < 0 || start_parts(n) < 0)
 		return 1;
-	fence_booted(n);
+	fence_on_netd_started(n);
 	uv_signal_start(&main_state.term, on_signal, SIGTERM);
 	uv_signal_start(&main_state.intr, on_signal, SIGINT);
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,
@@ -559,7 +559,7 @@ int main(int argc, char **argv)
 			break;
 		case 'k':
 		case 'u':
-			instead = opt == 'k' ? leftovers_run : leftovers_unload_core;
+			instead = opt == 'k' ? leftovers_remove_all : leftovers_unload_core;
 			break;
 		case 'h':
 			fputs(usage, stdout);

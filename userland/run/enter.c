@@ -23,7 +23,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 
-#define SESSIONS   4	/* SPACE_WORKERS leaves room for these */
+#define SESSIONS   4	/* APP_NS_WORKERS leaves room for these */
 #define GONE_TRIES 1000 /* of 1 ms each */
 #define ENDED	   "\r\nnetctl: the session was ended for a migration or checkpoint of the application\r\n"
 
@@ -131,7 +131,7 @@ static void relay(struct session *s)
 	command_kill_all();
 }
 
-/* A space_fn. fds[0] is the stream, and fds[1] has the start record. */
+/* A app_ns_fn. fds[0] is the stream, and fds[1] has the start record. */
 static int session_main(const char *blob, const int *fds, int n)
 {
 	json_t *request = json_loads(blob, 0, NULL);
@@ -167,8 +167,8 @@ static int count_sessions(void)
 {
 	int n = 0;
 
-	for (int i = 0; i < SPACE_WORKERS; i++)
-		n += run.space.session[i];
+	for (int i = 0; i < APP_NS_WORKERS; i++)
+		n += run.ns.session[i];
 	return n;
 }
 
@@ -176,8 +176,8 @@ static void start_session(struct supervisor_request rq, json_t *args, int stream
 {
 	_close_ int record = start_record_fd();
 	_free_ char *blob = json_dumps(args, JSON_COMPACT);
-	pid_t pid = space_run(&run.space, session_main, blob, (int[]){stream, record}, 2,
-			      SPACE_APART | SPACE_SESSION | SPACE_BESIDE);
+	pid_t pid = app_ns_run_function(&run.ns, session_main, blob, (int[]){stream, record}, 2,
+					APP_NS_APART | APP_NS_SESSION | APP_NS_BESIDE);
 
 	if (pid < 0)
 		supervisor_error(rq, NULL, "cannot start a session: %s", strerror(-pid));
@@ -215,7 +215,8 @@ void enter_request(struct supervisor_request rq, json_t *args, int fd)
 static void end_session(pid_t pid)
 {
 	for (int i = 0;
-	     i < 2 * GONE_TRIES && space_kill(&run.space, pid, i < GONE_TRIES ? SIGTERM : SIGKILL) == 0; i++)
+	     i < 2 * GONE_TRIES && app_ns_kill_process(&run.ns, pid, i < GONE_TRIES ? SIGTERM : SIGKILL) == 0;
+	     i++)
 		usleep(1000);
 }
 
@@ -226,9 +227,9 @@ void enter_before(const char *op, json_t *args)
 
 	if (!checkpoint && strcmp(op, "ready") && strcmp(op, "dump") && strcmp(op, "still"))
 		return;
-	for (int i = 0; i < SPACE_WORKERS; i++)
-		if (run.space.session[i])
-			end_session(run.space.workers[i]);
+	for (int i = 0; i < APP_NS_WORKERS; i++)
+		if (run.ns.session[i])
+			end_session(run.ns.workers[i]);
 }
 
 /* ---- ssi-run --remote ---- */

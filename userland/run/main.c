@@ -94,10 +94,10 @@ static bool kill_if_fenced(void)
 {
 	static bool told;
 
-	if (!cgroup_is_fenced(run.space.cgroup))
+	if (!cgroup_is_fenced(run.ns.cgroup))
 		return told = false;
 	if (told)
-		return run.space.init > 0 && kill(run.space.init, SIGKILL) == 0;
+		return run.ns.init > 0 && kill(run.ns.init, SIGKILL) == 0;
 	run_say("%s is frozen because this node has no lease, and gets the signal when the lease returns; "
 		"repeat the signal to kill it now",
 		run.opts.name);
@@ -108,7 +108,7 @@ static bool kill_if_fenced(void)
 /* Forwards a signal sent to this process or relayed by the user's supervisor on another node. */
 static void pass_signal(int sig)
 {
-	if (run.state == RUN_PAUSED && app_is_term_signal(sig))
+	if (run.state == RUN_FROZEN_BY_USER && app_is_term_signal(sig))
 		freeze_over(); /* a paused application could not exit */
 	app_signal(sig);
 }
@@ -116,7 +116,7 @@ static void pass_signal(int sig)
 static void take_signal(int sig)
 {
 	if (sig == SIGCHLD) {
-		space_reap(&run.space);
+		app_ns_reap(&run.ns);
 		worker_reap_late();
 		return;
 	}
@@ -127,7 +127,7 @@ static void take_signal(int sig)
 	}
 	if (sig == SIGTERM)
 		lifecycle_expect_exit();
-	if ((sig == SIGTERM || sig == SIGINT) && run.state != RUN_FROZEN && kill_if_fenced())
+	if ((sig == SIGTERM || sig == SIGINT) && run.state != RUN_DUMPED && kill_if_fenced())
 		return;
 	pass_signal(sig);
 	if (sig == SIGTSTP)
@@ -197,7 +197,7 @@ static void relay_lost(bool spoke)
 	if (!spoke)
 		run.place[0] = '\0'; /* the other end no longer exists */
 	/* A migration is in progress. The node that runs the application afterwards gets a new stream. */
-	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED)
+	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED)
 		return;
 	supervisor_event(json_pack("{ss ss}", "kind", "stdio-lost", "node", run.place));
 }
@@ -226,7 +226,8 @@ static struct timer image = {.fn = on_image_timeout}, again = {.fn = on_stream_r
 static void update_stdio_timers(void)
 {
 	bool ended = run.state == RUN_EXITED;
-	bool lost = relay_user_lost() && (ended || run.state == RUN_RUNNING || run.state == RUN_PAUSED);
+	bool lost = relay_user_lost() &&
+		    (ended || run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER);
 
 	if (!lost && !(run.state == RUN_MOVED && relay_app_lost()))
 		loop_timer(&again, -1);
@@ -493,7 +494,7 @@ int main(int argc, char **argv)
 	run.migration = &migrate_hooks;
 	fds_lister = open_sockets_and_files;
 	print_init("ssi-run", false);
-	run.space.ctl = run.space.events.fd = -1;
+	run.ns.ctl = run.ns.events.fd = -1;
 	do /* make sure that fds 0 to 2 are open */
 		null = open("/dev/null", O_RDWR);
 	while (null >= 0 && null < 3);

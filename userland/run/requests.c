@@ -59,14 +59,14 @@ static bool may_omit_init(void)
 
 static json_t *run_hello(const char *name)
 {
-	if (run.space.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
+	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	return json_pack(
 		"{s{sI sb sb ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
 		"sb sb sb si sb sb sb sb si sO* sO* sO* sO* ss* sb so*}}",
 		"hello", "submission", (json_int_t)run.submission, "data_stream", 1, "throttle", 1, "name",
 		name, "state", run_state_name(run.state), "pid", run.pid, "main", run.main_pid, "cgroup_id",
-		(json_int_t)run.space.cgroup_id, "cgroup", run.space.cgroup, "uid", (int)run.opts.uid, "gid",
+		(json_int_t)run.ns.cgroup_id, "cgroup", run.ns.cgroup, "uid", (int)run.opts.uid, "gid",
 		(int)run.opts.gid, "cmd", strings_json(run.opts.cmd), "cwd",
 		jsonline_string(run.opts.cwd, PATH_MAX), "origin", run.origin, "home", run.home, "flags",
 		switches_to_flags(&run.opts), "data", strings_json(run.opts.data), "data_node",
@@ -91,8 +91,8 @@ static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "see the supervisor's messages",
 				 "cannot create the application's namespaces");
 	else
-		supervisor_ok(rq, json_pack("{ss sI sb}", "cgroup", run.space.cgroup, "cgroup_id",
-					    (json_int_t)run.space.cgroup_id, "takes_data_node", true));
+		supervisor_ok(rq, json_pack("{ss sI sb}", "cgroup", run.ns.cgroup, "cgroup_id",
+					    (json_int_t)run.ns.cgroup_id, "takes_data_node", true));
 }
 
 static void op_go(struct supervisor_request rq, json_t *args, int fd)
@@ -138,7 +138,7 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
-				    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id, "origin",
+				    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id, "origin",
 				    run.origin, "home", run.home, "flags", switches_to_flags(&run.opts)));
 	claim_started(field_true(args, "ports_full"));
 }
@@ -164,8 +164,7 @@ static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 /* Deleting the node's own directory detaches the mount. The program must not then store its data on the node. */
 static void op_volume(struct supervisor_request rq, json_t *args, int fd)
 {
-	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_usage(run.space.init)
-								     : -ESRCH;
+	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_usage(run.ns.init) : -ESRCH;
 
 	if (used == -ENXIO && !app_signals_held()) {
 		run_say("error: terminating %s, because the mount point %s of its volume was removed",
@@ -198,7 +197,7 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 
 static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 {
-	if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held()) {
+	if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held()) {
 		supervisor_error(rq, "try again", "the application is not running at the moment");
 		return;
 	}
@@ -217,7 +216,7 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 				 (long long)sig);
 	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held()))
 		submit_signal(rq, (int)sig);
-	else if ((run.state != RUN_RUNNING && run.state != RUN_PAUSED) || app_signals_held())
+	else if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held())
 		supervisor_error(rq, "try again", "the application is not running at the moment");
 	else {
 		app_signal((int)sig);

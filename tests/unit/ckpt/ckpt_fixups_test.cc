@@ -70,7 +70,7 @@ TEST_F(Reserved, HugeProtNoneMappingGetsNoreserve)
 		     after = mapping(GB, PROT_READ | PROT_WRITE, USUAL);
 
 	mm(before + mapping(8192 * GB, PROT_NONE, USUAL) + after);
-	ASSERT_EQ(0, ckpt_reserved_mark(top.c_str()));
+	ASSERT_EQ(0, ckpt_mark_reserved_mappings(top.c_str()));
 	string found = got(name(top, "mm", 2));
 	/* If a protobuf field occurs twice, the last value wins. */
 	EXPECT_EQ(mm(before + mapping(8192 * GB, PROT_NONE, USUAL, {{6, USUAL | MAP_NORESERVE}}) + after),
@@ -84,17 +84,17 @@ TEST_F(Reserved, OtherMappingsAreUnchanged)
 			mapping(2 * GB, PROT_NONE, MAP_SHARED | MAP_ANONYMOUS) +
 			mapping(2 * GB, PROT_READ, MAP_PRIVATE));
 
-	ASSERT_EQ(0, ckpt_reserved_mark(top.c_str()));
+	ASSERT_EQ(0, ckpt_mark_reserved_mappings(top.c_str()));
 	EXPECT_EQ(all, got(name(top, "mm", 2)));
 }
 
 TEST_F(Reserved, Damaged)
 {
 	mm(mapping(4 * GB, PROT_NONE, USUAL) + mapping(4096, PROT_READ, USUAL));
-	damaged(name(top, "mm", 2), [&] { ckpt_reserved_mark(top.c_str()); });
+	damaged(name(top, "mm", 2), [&] { ckpt_mark_reserved_mappings(top.c_str()); });
 	mm("");
 	put(name(top, "mm", 2), image(KIND_CORE, {mapping(4 * GB, PROT_NONE, USUAL)}));
-	EXPECT_EQ(-EPROTO, ckpt_reserved_mark(top.c_str())) << "another kind of image";
+	EXPECT_EQ(-EPROTO, ckpt_mark_reserved_mappings(top.c_str())) << "another kind of image";
 }
 
 /* ---- the pieces of a mapping ---- */
@@ -112,7 +112,7 @@ class Layout : public Reserved {
 		struct layout layout = {};
 
 		put(top + "/tasks", "");
-		EXPECT_EQ(0, layout_prepare(&layout, dirfd(dir(top).get()), &plan));
+		EXPECT_EQ(0, memory_layout_prepare(&layout, dirfd(dir(top).get()), &plan));
 		free(layout.list);
 		return layout.n;
 	}
@@ -178,7 +178,7 @@ TEST_F(PageCounts, OldFieldIsFilledInEveryIteration)
 	for (const string &path : paths)
 		put(path, newer);
 	for (int pass = 0; pass < 2; pass++) {
-		ASSERT_EQ(0, ckpt_page_counts_patch(top.c_str()));
+		ASSERT_EQ(0, ckpt_patch_page_counts(top.c_str()));
 		for (const string &path : paths)
 			EXPECT_EQ(pagemap(entry(0, {{5, 300}, {2, 300}}), entry(0, {{5, 1}, {2, 1}})),
 				  got(path));
@@ -189,7 +189,7 @@ TEST_F(PageCounts, OlderAndEmptyMapsAreUnchanged)
 {
 	for (const string &before : {pagemap(entry(3), entry(1)), image(KIND_PAGEMAP, {fields({{1, 7}})})}) {
 		put(name(top, "pagemap", 2), before);
-		ASSERT_EQ(0, ckpt_page_counts_patch(top.c_str()));
+		ASSERT_EQ(0, ckpt_patch_page_counts(top.c_str()));
 		EXPECT_EQ(before, got(name(top, "pagemap", 2)));
 	}
 }
@@ -197,9 +197,9 @@ TEST_F(PageCounts, OlderAndEmptyMapsAreUnchanged)
 TEST_F(PageCounts, Damaged)
 {
 	put(name(top, "pagemap", 2), image(KIND_PAGEMAP, {fields({{1, 7}}), entry(0, {{5, 300}})}));
-	damaged(name(top, "pagemap", 2), [&] { ckpt_page_counts_patch(top.c_str()); });
+	damaged(name(top, "pagemap", 2), [&] { ckpt_patch_page_counts(top.c_str()); });
 	put(name(top, "pagemap", 2), newer.substr(0, newer.size() - 1));
-	EXPECT_EQ(-EPROTO, ckpt_page_counts_patch(top.c_str()));
+	EXPECT_EQ(-EPROTO, ckpt_patch_page_counts(top.c_str()));
 }
 
 /* ---- capabilities of confined threads ---- */
@@ -271,7 +271,7 @@ class Polls : public PatchedImages {
 	string again(const string &before)
 	{
 		put(name(top, "core", 5), before);
-		ckpt_polls_patch(top.c_str());
+		ckpt_patch_poll_timeouts(top.c_str());
 		return got(name(top, "core", 5));
 	}
 	/*
@@ -321,7 +321,7 @@ TEST_F(Polls, PollInterruptedByPreCopy)
 TEST_F(Polls, Damaged)
 {
 	put(name(top, "core", 5), core((uint64_t)-EINTR, POLL, 0x401000));
-	damaged(name(top, "core", 5), [&] { ckpt_polls_patch(top.c_str()); });
+	damaged(name(top, "core", 5), [&] { ckpt_patch_poll_timeouts(top.c_str()); });
 }
 
 #endif

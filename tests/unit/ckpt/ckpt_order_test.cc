@@ -61,7 +61,7 @@ int root_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-json_t *root_watched(const pid_t *, char *const *, bool *)
+json_t *root_list_watched_paths(const pid_t *, char *const *, bool *)
 {
 	return nullptr;
 }
@@ -75,22 +75,22 @@ int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type)
 	c->sock = -1;
 	return step("CRIU starts");
 }
-int criu_until(struct criu *, const char *point)
+int criu_run_until_event(struct criu *, const char *point)
 {
 	return step(point);
 }
 void criu_raise_priority(const struct criu *)
 {
 }
-void ckpt_prefault(void)
+void ckpt_prefault_memory(void)
 {
 }
-int criu_end(struct criu *, int err)
+int criu_finish_process(struct criu *, int err)
 {
 	done.push_back(err ? "CRIU undoes" : "CRIU ends");
 	return err ? -ECANCELED : 0;
 }
-int ckpt_check_frozen(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
+int ckpt_check_frozen_app(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
 {
 	return step("files");
 }
@@ -98,11 +98,11 @@ bool ckpt_can_omit_init(const pid_t *, pid_t, pid_t)
 {
 	return true;
 }
-char *const *ckpt_data_real(char *const *dirs)
+char *const *ckpt_data_resolve_path(char *const *dirs)
 {
 	return dirs;
 }
-int ckpt_data_round(const char *, const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
+int ckpt_data_pack_round(const char *, const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
 {
 	return step("the last round of directories");
 }
@@ -118,7 +118,7 @@ bool ckpt_data_is_streamed(const char *)
 {
 	return false;
 }
-int ckpt_data_name(const char *, char *const *, char[CKPT_ERROR_MAX])
+int ckpt_data_save_paths(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("their names");
 }
@@ -152,15 +152,15 @@ int data_links_restore(const char *, char *const *, char[CKPT_ERROR_MAX])
 void tracker_prepare_criu(unsigned int)
 {
 }
-void tracker_tell(int, enum tracker_news news)
+void tracker_send_command(int, enum tracker_news news)
 {
 	step(news == TRACKER_FROZEN ? "tracker: frozen" : "tracker: dumped");
 }
-int tracker_await(int, struct tracker_totals *, char[CKPT_ERROR_MAX])
+int tracker_await_reply(int, struct tracker_totals *, char[CKPT_ERROR_MAX])
 {
 	return step(done.back() == "shared memory" ? "the last pages" : "the plan");
 }
-int ckpt_reserved_mark(const char *)
+int ckpt_mark_reserved_mappings(const char *)
 {
 	return step("reserved memory");
 }
@@ -188,7 +188,7 @@ int ckpt_events_load(struct ckpt_job *)
 {
 	return 0;
 }
-int listeners_mark(const char *, const char *)
+int listeners_mark_external(const char *, const char *)
 {
 	return step("listening sockets");
 }
@@ -216,7 +216,7 @@ int peer_plan_prepare(const char *, pid_t, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int ckpt_page_counts_patch(const char *)
+int ckpt_patch_page_counts(const char *)
 {
 	return 0;
 }
@@ -224,7 +224,7 @@ int ckpt_capabilities_patch(const char *)
 {
 	return 0;
 }
-void ckpt_polls_patch(const char *)
+void ckpt_patch_poll_timeouts(const char *)
 {
 }
 int ckpt_runfiles_make(const char *, char[CKPT_ERROR_MAX])
@@ -255,7 +255,7 @@ int ckpt_socket_paths_reserve(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("places");
 }
-int ckpt_nofollow(bool on)
+int ckpt_set_nofollow(bool on)
 {
 	return step(on ? "no links" : "links again");
 }
@@ -275,15 +275,15 @@ bool criu_lacks_library(pid_t)
 	return false;
 }
 
-void memory_refuse(int, const char *)
+void memory_refuse_stream(int, const char *)
 {
 }
 
-int fastpath_load(void)
+int fastpath_load_iterator(void)
 {
 	return 0;
 }
-int fastpath_export(const pid_t *, const char *, bool, char[CKPT_ERROR_MAX])
+int fastpath_export_sockets(const pid_t *, const char *, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -295,14 +295,14 @@ int fastpath_restore_check(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-void fastpath_activate(void)
+void fastpath_activate_sockets(void)
 {
 }
 void windows_announce(const char *)
 {
 	done.push_back("windows");
 }
-int ckpt_locks_available(const char *, char[CKPT_ERROR_MAX])
+int ckpt_check_locks_available(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("locks");
 }

@@ -62,7 +62,7 @@ class Runfiles : public Images {
 		struct stat st;
 
 		EXPECT_EQ(0, fstat(fd, &st));
-		const string born = to_string(runfiles_born(fd));
+		const string born = to_string(runfiles_birth_time(fd));
 		close(fd);
 		return how(S_IFREG | 0640, getuid(), getuid(),
 			   ",\"inode\":" + to_string(st.st_ino) + ",\"born\":" + born +

@@ -70,7 +70,7 @@ static void play_criu(int sock)
 		 */
 		struct rpc_reader r = {(unsigned char *)buf, (unsigned char *)buf + n};
 		struct rpc_field f = {};
-		while (rpc_next(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
+		while (rpc_next_field(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
 			;
 		note(point + (f.value ? "+" : "-"));
 		if (!f.value) {
@@ -144,32 +144,32 @@ TEST_F(Criu, StopsAtRequestedPoints)
 {
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
 	EXPECT_EQ("", heard());
-	EXPECT_EQ(0, criu_until(&criu, CRIU_SET_UP));
+	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_SET_UP));
 	EXPECT_EQ("", heard());
-	EXPECT_EQ(0, criu_until(&criu, CRIU_WRITTEN));
+	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_WRITTEN));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ ", heard());
-	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ(0, criu_finish_process(&criu, 0));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ post-dump+ network-unlock+ ", heard());
 }
 
 TEST_F(Criu, EarlyAbortKillsCriu)
 {
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
 
 	ASSERT_EQ(0, err);
 	strcpy(j.error, "ours");
-	EXPECT_EQ(-ECANCELED, criu_end(&criu, -EBUSY));
+	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -EBUSY));
 	EXPECT_EQ("", heard());
 	EXPECT_STREQ("ours", j.error);
 }
 
 TEST_F(Criu, LateAbortRollsBack)
 {
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
 
-	ASSERT_EQ(0, err ?: criu_until(&criu, CRIU_ALL_STOPPED));
+	ASSERT_EQ(0, err ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED));
 	strcpy(j.error, "ours");
-	EXPECT_EQ(-ECANCELED, criu_end(&criu, -EPERM));
+	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -EPERM));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files- ", heard());
 	EXPECT_STREQ("ours", j.error);
 }
@@ -179,12 +179,12 @@ TEST_F(Criu, ErrorMessageComesFromLog)
 	std::ofstream(images + "/" CKPT_LOG_DUMP) << "(00.1) Warn  (a.c:1): no matter\n"
 						     "(00.2) Error (a.c:2): no room\n";
 	dies_at = CRIU_WRITTEN;
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
 
 	ASSERT_EQ(0, err);
-	err = criu_until(&criu, CRIU_WRITTEN);
+	err = criu_run_until_event(&criu, CRIU_WRITTEN);
 	EXPECT_EQ(-ECONNRESET, err);
-	EXPECT_EQ(-ECONNRESET, criu_end(&criu, err));
+	EXPECT_EQ(-ECONNRESET, criu_finish_process(&criu, err));
 	EXPECT_STREQ("CRIU was killed by signal 9: no room", j.error);
 }
 
@@ -192,16 +192,16 @@ TEST_F(Criu, MissedPointIsAFailure)
 {
 	points = {CRIU_SET_UP};
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
-	EXPECT_EQ(-EIO, criu_until(&criu, CRIU_WRITTEN));
-	EXPECT_EQ(-EIO, criu_end(&criu, -EIO));
+	EXPECT_EQ(-EIO, criu_run_until_event(&criu, CRIU_WRITTEN));
+	EXPECT_EQ(-EIO, criu_finish_process(&criu, -EIO));
 }
 
 TEST_F(Criu, IsNotInstalled)
 {
 	is_missing = true;
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_until(&criu, CRIU_SET_UP);
+	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
 
-	EXPECT_GT(0, criu_end(&criu, err));
+	EXPECT_GT(0, criu_finish_process(&criu, err));
 	EXPECT_EQ(0, strncmp(j.error, "cannot run CRIU ('criu'); install it", 36)) << j.error;
 }
 
@@ -211,8 +211,8 @@ TEST_F(Criu, FirstImageArrivesWhileTheRestoreStarts)
 	points = {CRIU_RESTORED};
 	image_arrives = true;
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE)) << j.error;
-	EXPECT_EQ(0, criu_until(&criu, CRIU_RESTORED));
-	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_RESTORED));
+	EXPECT_EQ(0, criu_finish_process(&criu, 0));
 	EXPECT_EQ("inventory post-restore+ ", heard());
 }
 
@@ -222,15 +222,15 @@ TEST_F(Criu, ARestoreWaitsForItsFirstImage)
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
 	EXPECT_EQ("", heard());
 	std::ofstream(images + "/" CKPT_FIRST_PENDING) << "inventory";
-	EXPECT_EQ(0, criu_until(&criu, CRIU_RESTORED));
+	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_RESTORED));
 	EXPECT_EQ("inventory ", heard());
-	EXPECT_EQ(0, criu_end(&criu, 0));
+	EXPECT_EQ(0, criu_finish_process(&criu, 0));
 	EXPECT_EQ("inventory post-restore+ pre-resume+ post-resume+ ", heard());
 }
 
 TEST_F(Criu, WithoutImagesARestoreIsKilled)
 {
 	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
-	EXPECT_EQ(-ECANCELED, criu_end(&criu, -ECANCELED));
+	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -ECANCELED));
 	EXPECT_EQ("", heard());
 }

@@ -256,7 +256,8 @@ class Rounds : public Top {
 	}
 	void pass(bool first, bool frozen)
 	{
-		ASSERT_EQ(0, ckpt_data_round(images.c_str(), images.c_str(), source, first, frozen, error))
+		ASSERT_EQ(0,
+			  ckpt_data_pack_round(images.c_str(), images.c_str(), source, first, frozen, error))
 			<< error;
 		ASSERT_EQ(0, ckpt_data_apply_round(images.c_str(), target, first, frozen, error)) << error;
 	}
@@ -301,7 +302,8 @@ TEST_F(Rounds, DetectsMissingFile)
 	sh("touch -d yesterday from/a; sleep 1.1");
 	pass(true, false);
 	unlink((copy() + "/large").c_str());
-	ASSERT_EQ(0, ckpt_data_round(images.c_str(), images.c_str(), source, false, true, error)) << error;
+	ASSERT_EQ(0, ckpt_data_pack_round(images.c_str(), images.c_str(), source, false, true, error))
+		<< error;
 	EXPECT_EQ(-EIO, ckpt_data_apply_round(images.c_str(), target, false, true, error));
 	EXPECT_NE(nullptr, strstr(error, "large is missing from the transferred data")) << error;
 }

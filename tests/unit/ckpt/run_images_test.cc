@@ -68,7 +68,7 @@ class Images : public ::testing::Test {
 
 		EXPECT_EQ((ssize_t)stream.size(), write(fds[0], stream.data(), stream.size()));
 		shutdown(fds[0], SHUT_WR);
-		r = ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
+		r = ckpt_receive_images(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
 		return r;
 	}
 	static std::string be32(uint32_t v)
@@ -109,13 +109,13 @@ TEST_F(Images, RoundTrip)
 	put(CKPT_LOG_DUMP, "stays");
 	std::thread sender([&] {
 		char e[CKPT_ERROR_MAX];
-		sent = ckpt_send(fds[0], from.c_str(), nullptr, nullptr, nullptr, e);
+		sent = ckpt_send_images(fds[0], from.c_str(), nullptr, nullptr, nullptr, e);
 	});
-	EXPECT_EQ(0, ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error)) << error;
+	EXPECT_EQ(0, ckpt_receive_images(fds[1], to.c_str(), nullptr, nullptr, &bytes, error)) << error;
 	sender.join();
 	EXPECT_EQ(0, sent);
 	EXPECT_EQ(big.size() + 4, bytes);
-	EXPECT_EQ(bytes, ckpt_dir_bytes(from.c_str()));
+	EXPECT_EQ(bytes, ckpt_dir_count_bytes(from.c_str()));
 	EXPECT_TRUE(got("pages-1.img") == big);
 	EXPECT_EQ("core", got("core-1.img"));
 	EXPECT_EQ(0, access((to + "/empty.img").c_str(), F_OK));
@@ -132,11 +132,11 @@ TEST_F(Images, CancelledSendNeverCompletes)
 		int ready = eventfd(1, 0);
 		ckpt_gate gate = {[](void *, ckpt_pause before) { return before != CKPT_END; }, ready};
 
-		sent = ckpt_send(fds[0], from.c_str(), &gate, nullptr, nullptr, e);
+		sent = ckpt_send_images(fds[0], from.c_str(), &gate, nullptr, nullptr, e);
 		close(ready);
 		shutdown(fds[0], SHUT_RDWR);
 	});
-	EXPECT_EQ(-EPIPE, ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error));
+	EXPECT_EQ(-EPIPE, ckpt_receive_images(fds[1], to.c_str(), nullptr, nullptr, &bytes, error));
 	sender.join();
 	EXPECT_EQ(-ECANCELED, sent);
 }
@@ -159,11 +159,11 @@ class ImagesDuringDump : public Images {
 		sender = std::thread([this] {
 			ckpt_gate gate = {[](void *, ckpt_pause) { return true; }, done};
 
-			sent = ckpt_send(fds[0], from.c_str(), &gate, nullptr, nullptr, send_error);
+			sent = ckpt_send_images(fds[0], from.c_str(), &gate, nullptr, nullptr, send_error);
 			shutdown(fds[0], SHUT_RDWR);
 		});
 		receiver = std::thread([this] {
-			received = ckpt_recv(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
+			received = ckpt_receive_images(fds[1], to.c_str(), nullptr, nullptr, &bytes, error);
 		});
 		for (int i = 1; i < 600; i++) {
 			put(name(i), pages);
@@ -198,7 +198,7 @@ TEST_F(ImagesDuringDump, EveryFileArrivesOnce)
 	finish();
 	EXPECT_EQ(0, sent) << send_error;
 	EXPECT_EQ(0, received) << error;
-	EXPECT_EQ(ckpt_dir_bytes(from.c_str()), bytes);
+	EXPECT_EQ(ckpt_dir_count_bytes(from.c_str()), bytes);
 	EXPECT_TRUE(got(early) == pages);
 	EXPECT_EQ("before the watch", got("core-1.img"));
 	EXPECT_EQ("second", got("files.img"));
@@ -310,14 +310,14 @@ TEST_F(Images, IterationsAreChained)
 	put("1/pages-1.img", "pages");
 	put("1/pagemap-1.img", "map");
 	put("pages-1.img", "last");
-	EXPECT_EQ(0, ckpt_round_link(from.c_str(), 2, 1));
-	EXPECT_EQ(0, ckpt_round_link(from.c_str(), 0, 2));
+	EXPECT_EQ(0, ckpt_round_link_parent(from.c_str(), 2, 1));
+	EXPECT_EQ(0, ckpt_round_link_parent(from.c_str(), 0, 2));
 	EXPECT_EQ(4, readlink((from + "/2/parent").c_str(), target, sizeof(target)));
 	EXPECT_STREQ("../1", target);
 	EXPECT_EQ(0, stat((from + "/parent/parent/pages-1.img").c_str(), &st));
 	EXPECT_EQ(5, st.st_size);
-	EXPECT_EQ(4u, ckpt_dir_bytes(from.c_str()));
-	ckpt_round_blank(from.c_str(), 1);
+	EXPECT_EQ(4u, ckpt_dir_count_bytes(from.c_str()));
+	ckpt_round_blank_pages(from.c_str(), 1);
 	EXPECT_EQ(0, stat((from + "/1/pages-1.img").c_str(), &st));
 	EXPECT_EQ(0, st.st_size);
 	EXPECT_EQ(0, stat((from + "/1/pagemap-1.img").c_str(), &st));

@@ -8,10 +8,10 @@ extern "C" {
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
 
-void blocked_call_note(pid_t)
+void blocked_call_record(pid_t)
 {
 }
-bool vectors_note(pid_t)
+bool vector_registers_save(pid_t)
 {
 	return true;
 }
@@ -24,13 +24,13 @@ void released_locks_keep_stopped(pid_t)
 void same_cpu_registers_set(pid_t)
 {
 }
-void same_cpu_begin(pid_t)
+void pin_to_tracee_cpu(pid_t)
 {
 }
-void same_cpu_end(void)
+void unpin_from_tracee_cpu(void)
 {
 }
-void stop_report_note(pid_t)
+void stop_report_record(pid_t)
 {
 }
 bool stop_report_released(pid_t)
@@ -40,7 +40,7 @@ bool stop_report_released(pid_t)
 void timer_signals_dumped(pid_t, const siginfo_t *, long)
 {
 }
-void timer_signals_note(pid_t)
+void timer_signals_record(pid_t)
 {
 }
 bool workers_have_requested(enum __ptrace_request, pid_t)

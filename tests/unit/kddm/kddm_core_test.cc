@@ -23,7 +23,8 @@ class Core : public PlayedCore {
 		kddm_batch *b = kddm_batch_new(k, false);
 		Lamp lamp = {number * 2};
 
-		ASSERT_EQ(kddm_grab(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), expect, 1), 0);
+		ASSERT_EQ(kddm_grab_object(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), expect, 1),
+			  0);
 		kddm_submit(b, done, fate);
 	}
 };
@@ -40,7 +41,7 @@ TEST_F(Core, CustomTable)
 	grab(number, &first);
 	grab(number, &second);
 	kddm_flush(k);
-	kddm_reap(k);
+	kddm_run_done_callbacks(k);
 	EXPECT_EQ(first.op, 0);
 	EXPECT_EQ(second.op, -EEXIST);
 	EXPECT_EQ(kddm_get(lamps, &number, sizeof(number), &lamp, sizeof(lamp), &version),
@@ -49,9 +50,9 @@ TEST_F(Core, CustomTable)
 	EXPECT_EQ(kddm_get(lamps, &number, sizeof(number), &lamp, 1, nullptr), -EMSGSIZE);
 	grab(number, &again, version + 1);
 	kddm_flush(k);
-	kddm_reap(k);
+	kddm_run_done_callbacks(k);
 	EXPECT_EQ(again.op, -ESTALE);
-	EXPECT_EQ(kddm_count(lamps), 1u);
+	EXPECT_EQ(kddm_count_objects(lamps), 1u);
 }
 
 /*
@@ -90,14 +91,14 @@ TEST_F(Core, FailureDecisionExpiresWithLeaderTerm)
 	kddm_submit_node_op(k, KDDM_OP_NODE_DEAD, &info, done, &fate);
 	kddm_submit_node_op(k, KDDM_OP_NODE_JOIN, &other, done, &newcomer);
 	kddm_flush(k);
-	kddm_resigned(k);
-	kddm_reap(k);
+	kddm_on_resigned(k);
+	kddm_run_done_callbacks(k);
 	EXPECT_EQ(fate.status, -ETIMEDOUT);
 	leader = 1;
-	kddm_resigned(k);
+	kddm_on_resigned(k);
 	kddm_resend(k);
 	kddm_flush(k);
-	kddm_reap(k);
+	kddm_run_done_callbacks(k);
 	EXPECT_EQ(nodes_get(kddm_nodes(k), 1)->state, NODE_UP);
 	EXPECT_EQ(newcomer.status, 0); /* the join request survives the change of term */
 }
@@ -113,16 +114,16 @@ TEST_F(Core, PendingRequestsDoNotReachNextCluster)
 
 	info.raft_id = 8;
 	snprintf(info.name, sizeof(info.name), "n2");
-	kddm_identify(k, 0, 0);
+	kddm_set_identity(k, 0, 0);
 	leader = 0;
 	kddm_submit_node_op(k, KDDM_OP_NODE_JOIN, &info, done, &fate);
-	kddm_identify(k, 0, 0);
-	kddm_reap(k);
+	kddm_set_identity(k, 0, 0);
+	kddm_run_done_callbacks(k);
 	EXPECT_EQ(fate.status, -ENOTCONN);
-	kddm_forget(k);
+	kddm_clear_all_sets(k);
 	leader = KDDM_LEADER_UNNUMBERED;
 	kddm_flush(k);
-	EXPECT_EQ(kddm_count(kddm_nodes(k)), 0u);
+	EXPECT_EQ(kddm_count_objects(kddm_nodes(k)), 0u);
 }
 
 TEST_F(Core, UnsentRequestFailsWithEagain)

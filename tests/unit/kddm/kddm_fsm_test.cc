@@ -261,7 +261,7 @@ TEST_F(KddmFsm, AtomicBatchAppliesWhollyOrNot)
 	EXPECT_EQ(memcmp(r.find("a")->value, "1", 1), 0);
 	EXPECT_EQ(memcmp(r.find("b")->value, "1", 1), 0);
 	EXPECT_EQ(r.find("c"), nullptr);
-	EXPECT_EQ(kddm_count(r.set), 2u);
+	EXPECT_EQ(kddm_count_objects(r.set), 2u);
 	EXPECT_NE(kddm_fsm_digest(r.f), before); /* the recorded outcome is part of the state */
 }
 
@@ -287,7 +287,7 @@ TEST_F(KddmFsm, OutcomesAreBounded)
 {
 	for (uint64_t seq = 1; seq <= KDDM_WINDOW + 10; seq++)
 		r.apply(Entry(1, seq, 1).op(KDDM_OP_PUT, "k" + std::to_string(seq), "").done());
-	EXPECT_EQ(kddm_count(r.set), static_cast<size_t>(KDDM_WINDOW));
+	EXPECT_EQ(kddm_count_objects(r.set), static_cast<size_t>(KDDM_WINDOW));
 }
 
 TEST_F(KddmFsm, NodeFailureRemovesItsObjectsAndFencesItsRequests)
@@ -354,7 +354,7 @@ TEST_F(KddmFsm, NamesAreUniqueAndNumbersAreStable)
 	kddm_set *nodes = r.f->nodes;
 
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n2").done());
-	EXPECT_EQ(kddm_count(nodes), 3u); /* rejected because n2 is up */
+	EXPECT_EQ(kddm_count_objects(nodes), 3u); /* rejected because n2 is up */
 	r.apply(Entry().node(KDDM_OP_NODE_LEAVE, 2).done());
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n2").done());
 	EXPECT_EQ(nodes_by_name(nodes, "n2")->number, 2u);
@@ -364,7 +364,7 @@ TEST_F(KddmFsm, NamesAreUniqueAndNumbersAreStable)
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 11, "n9").done());
 	EXPECT_EQ(nodes_by_name(nodes, "n9")->number, 4u);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 10, "../evil name").done());
-	EXPECT_EQ(kddm_count(nodes), 4u);
+	EXPECT_EQ(kddm_count_objects(nodes), 4u);
 }
 
 struct Log {
@@ -402,7 +402,7 @@ TEST_F(KddmFsm, CallbacksSeeEachChangeOnceAndNoRolledBackChange)
 					   Log::entry_done};
 	Log log;
 
-	kddm_link(r.set, &linker, &log);
+	kddm_add_observer(r.set, &linker, &log);
 	r.apply(Entry(1, 1)
 			.op(KDDM_OP_PUT, "a", "1")
 			.op(KDDM_OP_GRAB, "b", "", KDDM_ANY, 1)
@@ -455,7 +455,7 @@ TEST_F(KddmFsm, SnapshotWithImpossibleStateIsRejected)
 		kddm_fsm_put(&f, f.nodes, &key, sizeof(key), &info, number == 2 ? 8 : sizeof(info), 0);
 		kddm_fsm_snapshot(&f, &b);
 		EXPECT_EQ(kddm_fsm_restore(&into, b.data, b.len), -EPROTO) << number;
-		EXPECT_EQ(kddm_count(into.nodes), 0u);
+		EXPECT_EQ(kddm_count_objects(into.nodes), 0u);
 		kddm_buf_free(&b);
 		f.n_changes = 0;
 		kddm_fsm_clear(&f);
@@ -500,7 +500,7 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	kddm_buf snap = {};
 	Replica other;
 
-	kddm_identify(r.k, 1, 100);
+	kddm_set_identity(r.k, 1, 100);
 	r.leader = 2;
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ABSENT);
@@ -510,7 +510,7 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	kddm_submit(b, Done::cb, &second);
 	kddm_flush(r.k);
 	ASSERT_EQ(r.proposed.size(), 1u); /* both requests share one message */
-	kddm_reap(r.k);
+	kddm_run_done_callbacks(r.k);
 	EXPECT_EQ(first.calls, 0);
 
 	/* Another replica applies the entry, and this one receives the result in a snapshot. */
@@ -521,7 +521,7 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	ASSERT_EQ(other.apply(r.proposed[0]), 0);
 	kddm_fsm_snapshot(other.f, &snap);
 	ASSERT_EQ(kddm_restore(r.k, snap.data, snap.len), 0);
-	kddm_reap(r.k);
+	kddm_run_done_callbacks(r.k);
 	EXPECT_EQ(first.calls, 1);
 	EXPECT_EQ(first.status, 0);
 	EXPECT_EQ(first.op, 0);
@@ -541,14 +541,14 @@ TEST_F(KddmFsm, TimeLimits)
 	} unsent, sent;
 	kddm_batch *b;
 
-	kddm_identify(r.k, 1, 100);
+	kddm_set_identity(r.k, 1, 100);
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY);
 	kddm_submit(b, Done::cb, &unsent);
 	kddm_flush(r.k);
 	r.now += KDDM_UNSENT_MS;
 	kddm_tick(r.k);
-	kddm_reap(r.k);
+	kddm_run_done_callbacks(r.k);
 	EXPECT_EQ(unsent.status, -EAGAIN);
 
 	r.leader = 2;
@@ -559,7 +559,7 @@ TEST_F(KddmFsm, TimeLimits)
 		kddm_flush(r.k);
 		r.now += 20;
 		kddm_tick(r.k);
-		kddm_reap(r.k);
+		kddm_run_done_callbacks(r.k);
 	}
 	EXPECT_EQ(sent.status, -ETIMEDOUT);
 	EXPECT_GT(r.proposed.size(), 2u); /* the request was retransmitted */

@@ -38,11 +38,11 @@ struct Supervisor {
 
 	explicit Supervisor(uint64_t now)
 	{
-		lease_grantor_elected(k.get(), 5, now);
+		lease_grantor_on_elected(k.get(), 5, now);
 	}
 	bool round(uint64_t now)
 	{
-		return lease_grantor_round(k.get(), voters, 3, LEASE, now);
+		return lease_grantor_start_round(k.get(), voters, 3, LEASE, now);
 	}
 };
 
@@ -59,16 +59,17 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	ASSERT_TRUE(lease_grantor_renew(supervisor.k.get(), &n, &r, 12 * MS));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_TRUE(supervisor.round(13 * MS));
-	EXPECT_FALSE(lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
-	EXPECT_FALSE(lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 6)); /* wrong term */
-	EXPECT_FALSE(lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round - 1, 5));
+	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
 	EXPECT_FALSE(
-		lease_grantor_ack(supervisor.k.get(), 9, supervisor.k->round, 5)); /* node 9 is not a voter */
+		lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 6)); /* wrong term */
+	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round - 1, 5));
+	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 9, supervisor.k->round,
+					      5)); /* node 9 is not a voter */
 	/* A renewal that arrives during a confirmation round waits for the next round. */
 	r = lease_holder_renew(&h, 14 * MS);
 	node_info other = up(3);
 	lease_grantor_renew(supervisor.k.get(), &other, &r, 15 * MS);
-	ASSERT_TRUE(lease_grantor_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	ASSERT_TRUE(lease_grantor_handle_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &other, LEASE, &g));
 	EXPECT_EQ(g.sent_ns, 10 * MS);
@@ -86,8 +87,8 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 6 * MS);
 	EXPECT_EQ(lease_grantor_away(supervisor.k.get(), &n), 1);
 	supervisor.round(7 * MS);
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	/*
@@ -97,18 +98,18 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	r = {7, 100 * MS, 0, 0, 0, 0};
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 101 * MS);
 	EXPECT_EQ(lease_grantor_away(supervisor.k.get(), &n), 0);
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
 	/* A delayed LEASE_SETTLED renewal from before the stop has no effect. */
 	r = {7, 4 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 103 * MS);
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
 	r = {7, 200 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 201 * MS);
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
 	n.lease_ms = 0;
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 600 * MS));
-	EXPECT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 700 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 600 * MS));
+	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 700 * MS));
 }
 
 /*
@@ -125,16 +126,16 @@ TEST(Lease, ReorderedRenewalsAreIgnored)
 	n.lease_ms = 10000;
 	ASSERT_TRUE(lease_grantor_renew(supervisor.k.get(), &n, &r, 51 * MS));
 	supervisor.round(52 * MS);
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	r = {7, 10 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 53 * MS);
 	r = {7, 20 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 54 * MS);
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 5000 * MS));
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 5000 * MS));
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
 }
 
 /* The node sends a renewal after the leader has proposed its failure, but before that entry is applied. */
@@ -147,11 +148,11 @@ TEST(Lease, NoGrantAfterFailureIsDecided)
 
 	ASSERT_TRUE(
 		lease_grantor_renew(supervisor.k.get(), &n, &r, 2 * MS)); /* awaits a confirmation round */
-	ASSERT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
+	ASSERT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
 	lease_grantor_stop_granting(supervisor.k.get(), &n);
 	supervisor.round((LEASE + 101) * MS);
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	r = {7, (LEASE + 102) * MS, 0, 0, 0, 0};
 	EXPECT_FALSE(lease_grantor_renew(supervisor.k.get(), &n, &r, (LEASE + 103) * MS));
@@ -169,17 +170,17 @@ TEST(Lease, HolderCountsFromSending)
 	g.incarnation = 7;
 	g.sent_ns = 100 * MS;
 	g.lease_ms = LEASE;
-	EXPECT_TRUE(lease_holder_granted(&h, &g));
-	EXPECT_TRUE(lease_holder_valid(&h, (100 + LEASE - 1) * MS));
-	EXPECT_FALSE(lease_holder_valid(&h, (100 + LEASE) * MS));
+	EXPECT_TRUE(lease_holder_handle_grant(&h, &g));
+	EXPECT_TRUE(lease_holder_is_valid(&h, (100 + LEASE - 1) * MS));
+	EXPECT_FALSE(lease_holder_is_valid(&h, (100 + LEASE) * MS));
 	g.sent_ns = 50 * MS; /* an older grant never shortens the lease */
-	EXPECT_FALSE(lease_holder_granted(&h, &g));
+	EXPECT_FALSE(lease_holder_handle_grant(&h, &g));
 	g.incarnation = 8; /* grant for another incarnation */
 	g.sent_ns = 100 * MS;
-	EXPECT_FALSE(lease_holder_granted(&h, &g));
+	EXPECT_FALSE(lease_holder_handle_grant(&h, &g));
 	g.incarnation = 7;
 	g.sent_ns = 200 * MS; /* no such renewal was sent */
-	EXPECT_FALSE(lease_holder_granted(&h, &g));
+	EXPECT_FALSE(lease_holder_handle_grant(&h, &g));
 }
 
 /*
@@ -192,20 +193,21 @@ TEST(Lease, ShortLeaseIsRenewedAfterLeaseTimeIsRaised)
 	lease_grant g = {};
 
 	lease_holder_init(&h, 7);
-	EXPECT_TRUE(lease_holder_due(&h, 100 * MS, LEASE));
+	EXPECT_TRUE(lease_holder_renewal_is_due(&h, 100 * MS, LEASE));
 	lease_holder_renew(&h, 100 * MS);
 	g.incarnation = 7;
 	g.sent_ns = 100 * MS;
 	g.lease_ms = LEASE;
-	ASSERT_TRUE(lease_holder_granted(&h, &g));
-	EXPECT_FALSE(lease_holder_due(&h, (100 + LEASE / 10) * MS, 100 * LEASE));
-	EXPECT_TRUE(lease_holder_due(&h, (100 + LEASE / 4) * MS, 100 * LEASE));
+	ASSERT_TRUE(lease_holder_handle_grant(&h, &g));
+	EXPECT_FALSE(lease_holder_renewal_is_due(&h, (100 + LEASE / 10) * MS, 100 * LEASE));
+	EXPECT_TRUE(lease_holder_renewal_is_due(&h, (100 + LEASE / 4) * MS, 100 * LEASE));
 	lease_holder_renew(&h, 200 * MS);
 	g.sent_ns = 200 * MS;
 	g.lease_ms = 100 * LEASE;
-	ASSERT_TRUE(lease_holder_granted(&h, &g));
-	EXPECT_FALSE(lease_holder_due(&h, (200 + LEASE) * MS, 100 * LEASE));
-	EXPECT_TRUE(lease_holder_due(&h, (200 + LEASE) * MS, LEASE)); /* a decrease applies at once */
+	ASSERT_TRUE(lease_holder_handle_grant(&h, &g));
+	EXPECT_FALSE(lease_holder_renewal_is_due(&h, (200 + LEASE) * MS, 100 * LEASE));
+	EXPECT_TRUE(
+		lease_holder_renewal_is_due(&h, (200 + LEASE) * MS, LEASE)); /* a decrease applies at once */
 }
 
 TEST(Lease, OutlastsAHolderWhoseClockIsSlowedAsMuchAsLinuxAllows)
@@ -216,9 +218,9 @@ TEST(Lease, OutlastsAHolderWhoseClockIsSlowedAsMuchAsLinuxAllows)
 		Supervisor supervisor(1000 * MS);
 		const node_info n = up(2);
 
-		ASSERT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, lease_ms, 1000 * MS));
-		EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, lease_ms,
-						   (1000 + lease_ms / slowest) * MS));
+		ASSERT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, lease_ms, 1000 * MS));
+		EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, lease_ms,
+							   (1000 + lease_ms / slowest) * MS));
 	}
 }
 
@@ -227,10 +229,10 @@ TEST(Lease, NewLeaderWaitsAWholeLease)
 	Supervisor supervisor(1000 * MS);
 	node_info n = up(2);
 
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 1001 * MS));
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE) * MS));
-	EXPECT_TRUE(
-		lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE + LEASE / 8 + 20) * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 1001 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE) * MS));
+	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE,
+						  (1001 + LEASE + LEASE / 8 + 20) * MS));
 }
 
 TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
@@ -248,7 +250,7 @@ TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
 		if (heard)
 			lease_grantor_renew(supervisor.k.get(), &n, &r, 5000 * MS);
 		lease_grantor_backdate(supervisor.k.get(), &n, since_ms * MS, LEASE, 5000 * MS);
-		while (!lease_grantor_overdue(supervisor.k.get(), &n, LEASE, (5000 + ms) * MS))
+		while (!lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (5000 + ms) * MS))
 			ms++;
 		return ms;
 	};
@@ -266,9 +268,9 @@ TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)
 	Supervisor supervisor(0);
 	node_info n = up(2);
 
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 100000 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 100000 * MS));
 	n.incarnation = 8;
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 200000 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 200000 * MS));
 }
 
 TEST(Lease, JoiningNodeIsNeverOverdue)
@@ -277,10 +279,10 @@ TEST(Lease, JoiningNodeIsNeverOverdue)
 	node_info n = up(2);
 
 	n.state = NODE_JOINING;
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 100 * MS));
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 100 * MS));
 	n.state = NODE_UP;
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
 }
 
 TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
@@ -293,8 +295,8 @@ TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 1 * MS);
 	n.state = NODE_DEAD;
 	ASSERT_TRUE(supervisor.round(2 * MS));
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	ASSERT_TRUE(lease_grantor_handle_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(supervisor.round(3 * MS));
 }
@@ -311,7 +313,7 @@ TEST(Lease, PausedLeaderDeclaresNoNodeOverdue)
 		lease_grantor_renew(supervisor.k.get(), &n, &r, t * MS);
 	}
 	lease_grantor_tick(supervisor.k.get(), 9000 * MS);
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
 }
 
 TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
@@ -322,33 +324,33 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	lease_grant g;
 
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 6 * MS);
-	EXPECT_EQ(lease_grantor_wanted(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
 	supervisor.round(7 * MS);
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, LEASE); /* the extension is not committed yet */
 	n.lease_ms = 10000;
 	r.sent_ns = 8 * MS;
 	lease_grantor_renew(supervisor.k.get(), &n, &r, 9 * MS);
 	supervisor.round(200 * MS);
-	lease_grantor_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, 10000u);
-	EXPECT_FALSE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 10000 * MS));
-	EXPECT_TRUE(lease_grantor_overdue(supervisor.k.get(), &n, LEASE, 11400 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 10000 * MS));
+	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 11400 * MS));
 	/* The next leader finds the extended lease in the log and counts it from its own election. */
 	Supervisor next(5000 * MS);
-	EXPECT_FALSE(lease_grantor_overdue(next.k.get(), &n, LEASE, 5000 * MS));
-	EXPECT_FALSE(lease_grantor_overdue(next.k.get(), &n, LEASE, 15000 * MS));
-	EXPECT_TRUE(lease_grantor_overdue(next.k.get(), &n, LEASE, 16400 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 5000 * MS));
+	EXPECT_FALSE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 15000 * MS));
+	EXPECT_TRUE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 16400 * MS));
 	/* The node is back. It returns to normal leases only after the extended one must have expired. */
 	r.want_ms = 0;
 	r.sent_ns = 6000 * MS;
 	lease_grantor_renew(next.k.get(), &n, &r, 6000 * MS);
-	EXPECT_EQ(lease_grantor_wanted(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
-	EXPECT_EQ(lease_grantor_wanted(next.k.get(), &n, LEASE, 15001 * MS), 0u);
+	EXPECT_EQ(lease_grantor_wanted_ms(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_wanted_ms(next.k.get(), &n, LEASE, 15001 * MS), 0u);
 }
 
 /*
@@ -383,17 +385,17 @@ int violations(unsigned seed, bool from_receipt)
 
 	memset(supervisor[1].get(), 0, sizeof(lease_grantor));
 	lease_holder_init(&h, 7);
-	lease_grantor_elected(supervisor[0].get(), term, 0);
+	lease_grantor_on_elected(supervisor[0].get(), term, 0);
 	for (uint64_t t = 1 * MS; t < 20000 * MS; t += 1 * MS) {
 		if (rng() % 3000 == 0) { /* the old leader may notice the election late */
 			leader = !leader;
-			lease_grantor_elected(supervisor[leader].get(), ++term, t);
+			lease_grantor_on_elected(supervisor[leader].get(), ++term, t);
 		}
 		if (rng() % 1000 == 0)
 			stopped_until = t + rng() % 900 * MS;
 		if (t % (50 * MS) == 0)
 			lease_grantor_tick(supervisor[leader].get(), t);
-		if (t >= stopped_until && lease_holder_due(&h, t, LEASE) && rng() % 4) {
+		if (t >= stopped_until && lease_holder_renewal_is_due(&h, t, LEASE) && rng() % 4) {
 			Message m = {t + rng() % 300 * MS, 0, leader, lease_holder_renew(&h, t), {}};
 
 			net.push(m);
@@ -414,18 +416,19 @@ int violations(unsigned seed, bool from_receipt)
 			if (from_receipt)
 				h.expiry_ns = std::max(h.expiry_ns, t + m.grant.lease_ms * MS);
 			else
-				lease_holder_granted(&h, &m.grant);
+				lease_holder_handle_grant(&h, &m.grant);
 		}
 		/* Only the current leader can complete a confirmation round. */
 		lease_grantor *k = supervisor[leader].get();
-		if (lease_grantor_round(k, voters, 1, LEASE, t) && lease_grantor_ack(k, 1, k->round, term)) {
+		if (lease_grantor_start_round(k, voters, 1, LEASE, t) &&
+		    lease_grantor_handle_ack(k, 1, k->round, term)) {
 			Message m = {t + rng() % 300 * MS, 1, leader, {}, {}};
 
 			if (lease_grantor_grant(k, &n, LEASE, &m.grant) && rng() % 4)
 				net.push(m);
 		}
-		if (lease_grantor_overdue(k, &n, LEASE, t)) {
-			bad += lease_holder_valid(&h, t);
+		if (lease_grantor_node_is_overdue(k, &n, LEASE, t)) {
+			bad += lease_holder_is_valid(&h, t);
 			n.incarnation++; /* declared dead; the holder starts a new incarnation */
 			lease_holder_init(&h, n.incarnation);
 		}

@@ -126,8 +126,8 @@ static void write_one(const char *op, const char *key, const char *value)
 	if (!strcmp(op, "put"))
 		kddm_put(b, node.set, key, strlen(key), value, strlen(value), KDDM_ANY);
 	else if (!strcmp(op, "claim"))
-		kddm_grab(b, node.set, key, strlen(key), value, strlen(value), KDDM_ABSENT,
-			  member_self(node.member));
+		kddm_grab_object(b, node.set, key, strlen(key), value, strlen(value), KDDM_ABSENT,
+				 member_own_number(node.member));
 	else
 		kddm_remove(b, node.set, key, strlen(key), KDDM_ANY);
 	kddm_submit(b, on_result, NULL);
@@ -141,8 +141,8 @@ static void write_many(const char *key, unsigned int n)
 
 	for (unsigned int i = 0; i < n; i++) {
 		snprintf(name, sizeof(name), "%s-%u", key, i);
-		if (kddm_grab(b, node.set, name, strlen(name), name, strlen(name), KDDM_ANY,
-			      member_self(node.member)) < 0) {
+		if (kddm_grab_object(b, node.set, name, strlen(name), name, strlen(name), KDDM_ANY,
+				     member_own_number(node.member)) < 0) {
 			say("error batch");
 			kddm_batch_free(b);
 			return;
@@ -214,9 +214,9 @@ static void print_status(void)
 {
 	struct member_cluster c;
 
-	member_cluster(node.member, &c);
+	member_describe_cluster(node.member, &c);
 	say("ok %s self %u leader %u term %llu applied %llu up %u voters %u lease %llu",
-	    member_status_name(member_status(node.member)), member_self(node.member), c.leader,
+	    member_status_name(member_status(node.member)), member_own_number(node.member), c.leader,
 	    (unsigned long long)c.term, (unsigned long long)c.applied_index, c.up, c.voters,
 	    (unsigned long long)c.lease_left_ms);
 }
@@ -229,7 +229,7 @@ static void cluster_command(char **w, int n)
 	FILE *f;
 
 	if (!strcmp(w[0], "init")) {
-		member_init(node.member, &machine, 0, on_done, NULL);
+		member_create_cluster(node.member, &machine, 0, on_done, NULL);
 		return;
 	}
 	f = n > 4 ? fopen(w[4], "r") : NULL;
@@ -245,7 +245,7 @@ static void print_token(unsigned int ttl)
 {
 	char token[300];
 
-	if (member_token(node.member, ttl, token, sizeof(token)) < 0)
+	if (member_create_token(node.member, ttl, token, sizeof(token)) < 0)
 		say("error no token");
 	else
 		say("ok %s", token);
@@ -274,18 +274,18 @@ static void command(char *line)
 	} else if (!strcmp(w[0], "get"))
 		get(w[1]);
 	else if (!strcmp(w[0], "count"))
-		say("ok %zu", kddm_count(node.set));
+		say("ok %zu", kddm_count_objects(node.set));
 	else if (!strcmp(w[0], "digest"))
 		say("ok %016llx", (unsigned long long)kddm_fsm_digest(kddm_fsm_of(node.kddm)));
 	else if (!strcmp(w[0], "status"))
 		print_status();
 	else if (!strcmp(w[0], "nodes")) {
-		member_each(node.member, print_node, text);
+		member_for_each_node(node.member, print_node, text);
 		say("ok%s", text);
 	} else if (!strcmp(w[0], "wait"))
 		kddm_wait_applied(node.kddm, strtoull(w[1], NULL, 10), NULL, 0, 5000, on_waited, NULL);
 	else if (!strcmp(w[0], "set"))
-		member_conf_set(node.member, w[1], w[2], on_done, NULL);
+		member_set_setting(node.member, w[1], w[2], on_done, NULL);
 	else if (!strcmp(w[0], "token"))
 		print_token((unsigned int)atoi(w[1]));
 	else if (!strcmp(w[0], "leave"))
@@ -342,7 +342,7 @@ int kddm_node_main(int argc, char **argv)
 	uv_loop_init(&node.loop);
 	if (member_new(&params, &node.member) < 0)
 		return 1;
-	node.kddm = member_kddm(node.member);
+	node.kddm = member_get_tables(node.member);
 	kddm_set_register(node.kddm, &test_type, &node.set);
 	uv_pipe_init(&node.loop, &node.in, 0);
 	uv_pipe_open(&node.in, 0);

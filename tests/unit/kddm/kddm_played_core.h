@@ -43,7 +43,7 @@ class PlayedCore : public testing::Test {
 		info.raft_id = 7;
 		info.incarnation = 3;
 		snprintf(info.name, sizeof(info.name), "n1");
-		kddm_identify(k, 1, 3);
+		kddm_set_identity(k, 1, 3);
 		kddm_submit_node_op(k, KDDM_OP_NODE_JOIN, &info, nullptr, nullptr);
 		kddm_flush(k);
 		kddm_submit_node_op(k, KDDM_OP_NODE_UP, &info, nullptr, nullptr);
@@ -62,7 +62,7 @@ class PlayedCore : public testing::Test {
 	{
 		kddm_tick(k);
 		kddm_flush(k);
-		kddm_reap(k);
+		kddm_run_done_callbacks(k);
 	}
 	void pass(uint64_t ms)
 	{
@@ -98,7 +98,7 @@ class PlayedCore : public testing::Test {
 		auto *c = static_cast<PlayedCore *>(arg);
 
 		kddm_apply(c->k, ++c->index, entry, len);
-		kddm_proposed(c->k);
+		kddm_on_proposed(c->k);
 		return 0;
 	}
 	static int ask(void *, uint32_t, uint64_t, uint64_t)

@@ -41,7 +41,7 @@ TEST(KddmSet, AgreesWithMapInContentAndOrder)
 			kddm_object_free(old);
 		}
 	}
-	ASSERT_EQ(kddm_count(set), model.size());
+	ASSERT_EQ(kddm_count_objects(set), model.size());
 	auto it = model.begin();
 	const kddm_object *obj;
 	kddm_for_each(set, obj)
@@ -72,7 +72,7 @@ TEST(KddmSet, NewCallbackSeesExistingObjects)
 
 	for (const char *key : {"b", "a", "c"})
 		kddm_set_insert(set, kddm_object_new(&any_type, key, 1, "", 0));
-	kddm_link(set, &linker, &seen);
+	kddm_add_observer(set, &linker, &seen);
 	EXPECT_EQ(seen.log, "+a+b+c");
 	kddm_set_free(set);
 }

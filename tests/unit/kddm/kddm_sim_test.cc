@@ -137,7 +137,7 @@ struct Sim {
 			});
 		}
 		if (node(old).k)
-			kddm_proposed(node(old).k);
+			kddm_on_proposed(node(old).k);
 	}
 	void crash(Node &n);
 	void submit(Node &n);
@@ -226,7 +226,7 @@ int env_propose(void *arg, const void *entry, size_t len)
 		if (s->term == term || s->dice(3) == 0)
 			s->log.push_back(bytes);
 		if (s->term == term && s->node(number).k)
-			kddm_proposed(s->node(number).k);
+			kddm_on_proposed(s->node(number).k);
 	});
 	return 0;
 }
@@ -238,7 +238,7 @@ int env_ask(void *arg, uint32_t to, uint64_t index, uint64_t id)
 
 	s->later(s->dice(30), [s, to, from = n->number, index, id] {
 		if (s->node(to).k)
-			kddm_asked_applied(s->node(to).k, from, index, id);
+			kddm_on_applied_request(s->node(to).k, from, index, id);
 	});
 	return 0;
 }
@@ -250,7 +250,7 @@ int env_tell(void *arg, uint32_t to, uint64_t id)
 
 	s->later(s->dice(30), [s, to, from = n->number, id] {
 		if (s->node(to).k)
-			kddm_told_applied(s->node(to).k, from, id);
+			kddm_on_applied_report(s->node(to).k, from, id);
 	});
 	return 0;
 }
@@ -295,7 +295,7 @@ void Node::create()
 {
 	k = kddm_new(&env, this);
 	kddm_set_register(k, &plain, &set);
-	kddm_link(set, &linker, this);
+	kddm_add_observer(set, &linker, this);
 	kddm_start(k);
 	applied = 0;
 	mirror.clear();
@@ -377,12 +377,12 @@ void Sim::step()
 		}
 		info = nodes_get(kddm_nodes(n.k), n.number);
 		if (info && info->state == NODE_UP && info->incarnation == n.incarnation)
-			kddm_identify(n.k, n.number, n.incarnation);
+			kddm_set_identity(n.k, n.number, n.incarnation);
 		if (!quiet && info && dice(15) == 0)
 			submit(n);
 		if (now % 50 == 0)
 			kddm_tick(n.k);
-		kddm_reap(n.k);
+		kddm_run_done_callbacks(n.k);
 		kddm_flush(n.k);
 	}
 	if (!quiet && dice(400) == 0)
@@ -433,7 +433,7 @@ int Sim::violations()
 	}
 	for (auto &n : nodes) {
 		bad += kddm_fsm_digest(kddm_fsm_of(n->k)) != kddm_fsm_digest(kddm_fsm_of(nodes[0]->k));
-		bad += n->mirror.size() != kddm_count(n->set);
+		bad += n->mirror.size() != kddm_count_objects(n->set);
 	}
 	return bad;
 }

@@ -331,7 +331,7 @@ int member_state_save(struct member *m)
 void member_state_wipe(struct member *)
 {
 }
-bool member_disk_full(struct member *)
+bool member_disk_is_full(struct member *)
 {
 	return false;
 }

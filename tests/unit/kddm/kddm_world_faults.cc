@@ -276,7 +276,7 @@ void World::leave(Node &n, Node &by)
 	if (!by.p || by.stopped || by.p->m->job || status(by) != MEMBER_LIVE)
 		return;
 	if (!own)
-		number = member_find(by.p->m, ("n" + std::to_string(n.n)).c_str());
+		number = member_find_node(by.p->m, ("n" + std::to_string(n.n)).c_str());
 	if (!own && !number)
 		return;
 	did[own ? "left" : "taken out"]++;

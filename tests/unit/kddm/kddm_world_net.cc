@@ -87,7 +87,7 @@ int peers_new(const struct peers_params *p, struct peers **out)
 void peers_start(struct peers *, struct secure *)
 {
 }
-void peers_identify(struct peers *p, uint32_t self)
+void peers_set_identity(struct peers *p, uint32_t self)
 {
 	p->p->self = self;
 }
@@ -110,14 +110,14 @@ void peers_flush(struct peers *)
 void peers_tick(struct peers *)
 {
 }
-void peers_renew(struct peers *)
+void peers_renew_links(struct peers *)
 {
 }
-bool peers_linked(const struct peers *, uint32_t)
+bool peers_is_linked(const struct peers *, uint32_t)
 {
 	return false;
 }
-void peers_drop(struct peers *, uint32_t)
+void peers_drop_link(struct peers *, uint32_t)
 {
 }
 int64_t peers_latency_us(struct peers *, uint32_t)
@@ -153,7 +153,7 @@ int peers_send(struct peers *p, uint32_t number, uint8_t type, uint64_t id, cons
 	return 0;
 }
 
-int peer_handle(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
+int peer_register_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
 {
 	p->p->handlers[name] = {fn, arg};
 	return 0;
@@ -207,15 +207,15 @@ void peer_call_answer(struct peer_call *call, json_t *answer)
 	delete call;
 }
 
-void peers_hello_link(struct peers *, struct secure_conn *c, uint32_t)
+void peers_accept_link_hello(struct peers *, struct secure_conn *c, uint32_t)
 {
 	delete c;
 }
-void peers_hello_stream(struct peers *, struct secure_conn *c, uint32_t, json_t *)
+void peers_accept_stream_hello(struct peers *, struct secure_conn *c, uint32_t, json_t *)
 {
 	delete c;
 }
-void member_raft_hello(struct member *, struct secure_conn *c, uint64_t, const char *)
+void member_raft_handle_hello(struct member *, struct secure_conn *c, uint64_t, const char *)
 {
 	delete c;
 }
@@ -255,7 +255,7 @@ int secure_listen(struct secure *, const char *, struct secure_listener **out)
 void secure_unlisten(struct secure_listener *)
 {
 }
-void secure_end_key(struct secure *, const uint8_t *)
+void secure_close_by_key(struct secure *, const uint8_t *)
 {
 }
 void secure_answer(struct secure_conn *c, json_t *reply)
@@ -274,7 +274,7 @@ void secure_refuse(struct secure_conn *c, int code, const char *remedy, const ch
 {
 	secure_answer(c, json_pack("{ss si ss}", "error", fmt, "code", code, "remedy", remedy));
 }
-const char *secure_peer(const struct secure_conn *c)
+const char *secure_peer_address(const struct secure_conn *c)
 {
 	static char address[32];
 
@@ -295,7 +295,7 @@ struct secure_conn *secure_connect(struct secure *, const struct secure_connect 
 	cur->connects[id] = *c;
 	the_world->at(cur, SECURE_TIMEOUT_MS * MS, [me, id] { connect_done(me, id, -ETIMEDOUT, nullptr); });
 	the_world->carry(cur, to, [hello, from = cur->node->n, serial, id](Process *q) {
-		member_hello(q->m, new secure_conn{from, serial, id}, "insecure", hello.get());
+		member_handle_hello(q->m, new secure_conn{from, serial, id}, "insecure", hello.get());
 	});
 	return &token;
 }

@@ -19,7 +19,7 @@ struct Value {
 
 static struct kddm_set *notes_of(Process *p)
 {
-	return kddm_set_by_id(member_kddm(p->m), note_type.id);
+	return kddm_set_by_id(member_get_tables(p->m), note_type.id);
 }
 
 static uint32_t port_of(const kddm_object *o)
@@ -46,7 +46,7 @@ static void retable(Process *p)
 	p->node->table.clear();
 	kddm_for_each(p->set, o)
 	{
-		const node_info *info = nodes_get(kddm_nodes(member_kddm(p->m)), o->owner);
+		const node_info *info = nodes_get(kddm_nodes(member_get_tables(p->m)), o->owner);
 
 		p->node->table[port_of(o)] = info ? static_cast<uint32_t>(atoi(info->name + 1)) : 0;
 	}
@@ -70,7 +70,7 @@ static void on_effect(void *arg, const kddm_object *o)
 	if (at != o->version)
 		w->violation("write %llu took effect at %llu and at %llu", (unsigned long long)v.id,
 			     (unsigned long long)at, (unsigned long long)o->version);
-	info = nodes_get(kddm_nodes(member_kddm(p->m)), v.node);
+	info = nodes_get(kddm_nodes(member_get_tables(p->m)), v.node);
 	if (!info || info->state != NODE_UP || info->incarnation != v.incarnation)
 		w->violation("n%u sees a write from a dead incarnation of node %u", p->node->n, v.node);
 	if (o->owner && o->key_len == 4) {
@@ -83,7 +83,7 @@ static void on_effect(void *arg, const kddm_object *o)
 
 static bool own_life(Process *p)
 {
-	const node_info *own = member_own(p->m);
+	const node_info *own = member_own_node_info(p->m);
 
 	return own && own->state == NODE_UP && own->incarnation == p->m->incarnation;
 }
@@ -290,10 +290,10 @@ void World::start(Node &n)
 		bool first = !n.disk.has_id && !n.disk.lost_id && n.n == 1;
 
 		member_new(&params, &p->m);
-		kddm_set_register(member_kddm(p->m), &port_type, &p->set);
-		kddm_set_register(member_kddm(p->m), &note_type, nullptr);
-		kddm_link(p->set, &port_linker, p);
-		kddm_link(notes_of(p), &note_linker, p);
+		kddm_set_register(member_get_tables(p->m), &port_type, &p->set);
+		kddm_set_register(member_get_tables(p->m), &note_type, nullptr);
+		kddm_add_observer(p->set, &port_linker, p);
+		kddm_add_observer(notes_of(p), &note_linker, p);
 		p->m->insecure = true;
 		strcpy(p->m->id.cluster, "0123456789abcdef0123456789abcdef");
 		snprintf(p->m->id.name, sizeof(p->m->id.name), "n%u", n.n);
@@ -417,10 +417,10 @@ static void ask_for_port(Process *p, uint32_t port)
 {
 	Node *n = p->node;
 	Value v = {p->m->incarnation, n->w->next_id++, p->m->self, 0};
-	kddm_batch *b = kddm_batch_new(member_kddm(p->m), n->w->dice(2));
+	kddm_batch *b = kddm_batch_new(member_get_tables(p->m), n->w->dice(2));
 
 	n->sockets[port] = {v.id, false, true};
-	kddm_grab(b, p->set, &port, sizeof(port), &v, sizeof(v), KDDM_ABSENT, p->m->self);
+	kddm_grab_object(b, p->set, &port, sizeof(port), &v, sizeof(v), KDDM_ABSENT, p->m->self);
 	kddm_submit(b, on_claimed, new Claim{p, p->serial, port, v.id});
 }
 
@@ -466,7 +466,7 @@ static void on_written(void *arg, const kddm_result *r)
 
 static void write_note(Process *p)
 {
-	kddm_batch *b = kddm_batch_new(member_kddm(p->m), false);
+	kddm_batch *b = kddm_batch_new(member_get_tables(p->m), false);
 	Value v = {p->m->incarnation, p->node->w->next_id++, p->m->self, 0};
 	char key = static_cast<char>('a' + p->node->w->dice(8));
 
@@ -498,7 +498,7 @@ void World::act(Node &n)
 
 			n.sockets.erase(s); /* close the socket before releasing the claim */
 			if (o && o->owner == p->m->self) {
-				kddm_batch *b = kddm_batch_new(member_kddm(p->m), false);
+				kddm_batch *b = kddm_batch_new(member_get_tables(p->m), false);
 
 				kddm_remove(b, p->set, &port, sizeof(port), o->version);
 				kddm_submit(b, nullptr, nullptr);
@@ -568,9 +568,9 @@ std::string World::state()
 				std::to_string(kddm_raft_members(m->raft)->n) + " end " +
 				std::to_string(kddm_raft_last_index(m->raft)) + " applied " +
 				std::to_string(kddm_raft_applied(m->raft)) + servers(m) +
-				(member_is_leader(m)	  ? " leads"
-				 : member_disk_rejoins(m) ? " rejoins"
-							  : "");
+				(member_is_leader(m)	      ? " leads"
+				 : member_disk_must_rejoin(m) ? " rejoins"
+							      : "");
 		text += ";";
 	}
 	return text;
@@ -583,7 +583,7 @@ bool World::settled()
 	for (Node &n : nodes) {
 		if (!n.p || n.stopped || status(n) != MEMBER_LIVE)
 			return false;
-		uint64_t d = kddm_fsm_digest(kddm_fsm_of(member_kddm(n.p->m)));
+		uint64_t d = kddm_fsm_digest(kddm_fsm_of(member_get_tables(n.p->m)));
 
 		if (digest && d != digest)
 			return false;

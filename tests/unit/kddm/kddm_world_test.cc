@@ -107,7 +107,7 @@ TEST_F(World_, SchedulesThatOnceFailed)
 Node *leader_of(World &w, const Node *but)
 {
 	for (Node &n : w.nodes)
-		if (&n != but && n.p && member_is_leader(n.p->m) && member_lead_may_grant(n.p->m))
+		if (&n != but && n.p && member_is_leader(n.p->m) && member_leader_may_grant_lease(n.p->m))
 			return &n;
 	return nullptr;
 }
@@ -189,7 +189,7 @@ TEST_F(World_, DivergedNodeStaysFencedUntilOperatorActs)
 	World w(6, 3, Bugs());
 	Node &n = w.node(3);
 	auto failure = [&] {
-		const char *remedy, *text = n.p ? member_disk_failure(n.p->m, &remedy) : nullptr;
+		const char *remedy, *text = n.p ? member_disk_describe_failure(n.p->m, &remedy) : nullptr;
 
 		return std::string(text ? text : "");
 	};
@@ -337,7 +337,7 @@ bool is_asked_out(World &w, Node &leader, Node &n)
 	bool asked = false;
 
 	w.inside(leader.p.get(),
-		 [&] { asked = member_lead_removal_requested(m, nodes_get(m->nodes, n.p->m->self)); });
+		 [&] { asked = member_leader_removal_is_requested(m, nodes_get(m->nodes, n.p->m->self)); });
 	return asked;
 }
 
@@ -533,7 +533,7 @@ std::string other_of(Node &n)
 {
 	const char *remedy, *text = nullptr;
 
-	n.w->inside(n.p.get(), [&] { text = member_generation_failure(n.p->m, &remedy); });
+	n.w->inside(n.p.get(), [&] { text = member_generation_describe_failure(n.p->m, &remedy); });
 	return text ? text : "";
 }
 

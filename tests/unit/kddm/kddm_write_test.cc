@@ -188,7 +188,7 @@ TEST_F(Write, FailsWhenNodeLeavesCluster)
 	leader = 0;
 	light(&how);
 	turn();
-	kddm_identify(k, 0, 0);
+	kddm_set_identity(k, 0, 0);
 	turn();
 	EXPECT_EQ(status, -ENOTCONN);
 }

@@ -230,9 +230,10 @@ TEST(SecureLog, OneLineForEachCauseAndAddress)
 	static struct secure_log l;
 
 	for (uint64_t i = 0; i < 1000; i++)
-		secure_log_say(&l, i, ("10.9.8.7:" + std::to_string(1024 + i)).c_str(), "cause one", nullptr);
-	secure_log_say(&l, 1000, "10.9.8.7:1", "cause two", "cause two, and how");
-	secure_log_say(&l, 1000, "[fd00::7]:1", "cause one", nullptr);
+		secure_log_message(&l, i, ("10.9.8.7:" + std::to_string(1024 + i)).c_str(), "cause one",
+				   nullptr);
+	secure_log_message(&l, 1000, "10.9.8.7:1", "cause two", "cause two, and how");
+	secure_log_message(&l, 1000, "[fd00::7]:1", "cause one", nullptr);
 	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 1u);
 	EXPECT_EQ(log_lines("10.9.8.7: cause two, and how"), 1u);
 	EXPECT_EQ(log_lines("fd00::7: cause one"), 1u);
@@ -242,7 +243,7 @@ TEST(SecureLog, OneLineForEachCauseAndAddress)
 	EXPECT_EQ(log_lines("10.9.8.7: cause one (repeated 999 times in 10 s)"), 1u);
 	secure_log_tick(&l, 40000);
 	secure_log_tick(&l, 60000);
-	secure_log_say(&l, 60000, "10.9.8.7:1", "cause one", nullptr);
+	secure_log_message(&l, 60000, "10.9.8.7:1", "cause one", nullptr);
 	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 3u)
 		<< "the message must be logged again after the rate limit has expired";
 }
@@ -252,9 +253,9 @@ TEST(SecureLog, ManyAddressesAreBounded)
 	static struct secure_log l;
 
 	for (int i = 0; i < 5000; i++)
-		secure_log_say(&l, 1,
-			       ("10.1." + std::to_string(i / 250) + "." + std::to_string(i % 250)).c_str(),
-			       "flood", nullptr);
+		secure_log_message(
+			&l, 1, ("10.1." + std::to_string(i / 250) + "." + std::to_string(i % 250)).c_str(),
+			"flood", nullptr);
 	EXPECT_LE(log_lines("flood"), static_cast<size_t>(SECURE_LOG_ENTRIES));
 	secure_log_tick(&l, 20000);
 	EXPECT_EQ(log_lines("other addresses: flood"), 1u);

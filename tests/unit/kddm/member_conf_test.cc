@@ -46,13 +46,13 @@ class Conf : public PlayedCore {
 	}
 	void set(const char *key, const char *value, Told *told)
 	{
-		member_conf_set(m, key, value, done, told);
+		member_set_setting(m, key, value, done, told);
 	}
 	std::string is(const char *key)
 	{
 		char value[256];
 
-		return member_conf(m, key, value, sizeof(value)) ?: "";
+		return member_get_setting(m, key, value, sizeof(value)) ?: "";
 	}
 };
 

@@ -72,11 +72,11 @@ void secure_send(struct secure_conn *c, const void *, size_t len)
 {
 	(c->reads ? c->sent : c->stuck) += len;
 }
-size_t secure_queued(const struct secure_conn *c)
+size_t secure_queued_bytes(const struct secure_conn *c)
 {
 	return c->stuck;
 }
-void secure_end(struct secure_conn *c)
+void secure_close_after_flush(struct secure_conn *c)
 {
 	c->ended = true;
 }
@@ -88,7 +88,7 @@ void secure_refuse(struct secure_conn *c, int, const char *, const char *, ...)
 {
 	c->refused = true;
 }
-void secure_complain(struct secure_conn *, const char *what)
+void secure_log_complaint(struct secure_conn *, const char *what)
 {
 	complaint = what;
 }
@@ -104,7 +104,7 @@ json_t *member_make_hello(void *, const char *)
 {
 	return json_object();
 }
-void member_refused(struct member *, json_t *)
+void member_on_refused(struct member *, json_t *)
 {
 }
 void kddm_raft_receive(struct kddm_raft *, struct raft_message *m)
@@ -141,7 +141,7 @@ class Links : public testing::Test {
 	{
 		secure_conn *c = conn_new();
 
-		member_raft_hello(m, c, id, "10.0.0.2:7946");
+		member_raft_handle_hello(m, c, id, "10.0.0.2:7946");
 		return c;
 	}
 	static void say(secure_conn *c, const std::string &bytes)
@@ -253,10 +253,10 @@ TEST_F(Links, AnnouncedLengthIsNotPreallocated)
 	size_t before = __sanitizer_get_current_allocated_bytes();
 	say(c, message.substr(0, 100));
 	EXPECT_LE(__sanitizer_get_current_allocated_bytes(), before + MEGABYTE);
-	ASSERT_TRUE(member_raft_linked(m, 2));
+	ASSERT_TRUE(member_raft_has_inbound_link(m, 2));
 	pass(10000);
 	EXPECT_TRUE(c->ended);
-	EXPECT_FALSE(member_raft_linked(m, 2));
+	EXPECT_FALSE(member_raft_has_inbound_link(m, 2));
 }
 
 TEST_F(Links, GarbageEndsTheConnection)
@@ -266,7 +266,7 @@ TEST_F(Links, GarbageEndsTheConnection)
 	say(c, std::string(64, '\x7f'));
 	EXPECT_TRUE(c->ended);
 	EXPECT_NE(complaint.find("invalid Raft message"), std::string::npos);
-	EXPECT_FALSE(member_raft_linked(m, 2));
+	EXPECT_FALSE(member_raft_has_inbound_link(m, 2));
 }
 
 TEST_F(Links, DropsMessagesForPeerThatDoesNotRead)

@@ -72,7 +72,7 @@ struct End {
 		secure_conn *c = conn;
 
 		conn = nullptr;
-		secure_end(c);
+		secure_close_after_flush(c);
 	}
 };
 
@@ -211,11 +211,11 @@ TEST_P(Stream, SmallAndLargeBothWaysAtOnce)
 	EXPECT_TRUE(until([&] { return client.got == small; }));
 	client.got.clear();
 	client.send(large);
-	EXPECT_GT(secure_queued(client.conn), 0u) << "the data must exceed the socket buffer";
+	EXPECT_GT(secure_queued_bytes(client.conn), 0u) << "the data must exceed the socket buffer";
 	client.send(small);
 	EXPECT_TRUE(until([&] { return client.got.size() == large.size() + small.size(); }));
 	EXPECT_TRUE(client.got == large + small);
-	EXPECT_EQ(secure_queued(client.conn), 0u);
+	EXPECT_EQ(secure_queued_bytes(client.conn), 0u);
 	EXPECT_FALSE(client.closed || server.closed);
 }
 
@@ -302,9 +302,9 @@ TEST_P(Stream, StalledPeerIsDisconnected)
 	ASSERT_GE(raw, 0);
 	ASSERT_TRUE(until([&] { return write(raw, hello, 6) == 6; }));
 	ASSERT_TRUE(until([&] { return server.conn != nullptr; }));
-	while (!secure_queued(server.conn))
+	while (!secure_queued_bytes(server.conn))
 		server.send(pattern(1 << 20));
-	size_t queued = secure_queued(server.conn);
+	size_t queued = secure_queued_bytes(server.conn);
 	auto begin = std::chrono::steady_clock::now();
 	EXPECT_TRUE(until([&] { return server.closed; }));
 	EXPECT_GE(std::chrono::steady_clock::now() - begin, std::chrono::milliseconds(SECURE_STALL_MS / 2));
@@ -319,9 +319,9 @@ TEST_P(Stream, ClosesWhenItsKeyIsRevoked)
 	if (GetParam())
 		return; // clear text has no key
 	connected();
-	secure_end_key(client_side, other);
+	secure_close_by_key(client_side, other);
 	EXPECT_FALSE(client.closed);
-	secure_end_key(client_side, key);
+	secure_close_by_key(client_side, key);
 	EXPECT_TRUE(client.closed);
 	EXPECT_TRUE(until([&] { return server.closed; }));
 }
@@ -360,7 +360,7 @@ TEST_P(Stream, PendingConnectFailsWhenItsKeyIsRevoked)
 	json_decref(c.hello);
 	uv_run(&loop, UV_RUN_NOWAIT);
 	EXPECT_EQ(status, 1);
-	secure_end_key(client_side, key);
+	secure_close_by_key(client_side, key);
 	EXPECT_EQ(status, -ECONNRESET);
 }
 

@@ -33,7 +33,7 @@ TEST(CheckpointDecide, SuccessPathsAreValid)
 {
 	for (const auto &[then, way] : ways)
 		for (size_t i = 0; i + 1 < way.size(); i++)
-			EXPECT_TRUE(checkpoint_transition_valid(way[i], way[i + 1]))
+			EXPECT_TRUE(checkpoint_transition_is_valid(way[i], way[i + 1]))
 				<< then << " at " << way[i];
 }
 
@@ -52,8 +52,8 @@ TEST(CheckpointDecide, FailureRollsBack)
 			held |= s == CHECKPOINT_HOLDS;
 			thaws = s == CHECKPOINT_THAWS || s == CHECKPOINT_DISCARDS;
 			for (enum checkpoint_state at = s, next; at != CHECKPOINT_ENDED; at = next) {
-				next = checkpoint_fails(at, then);
-				ASSERT_TRUE(checkpoint_transition_valid(at, next))
+				next = checkpoint_state_after_failure(at, then);
+				ASSERT_TRUE(checkpoint_transition_is_valid(at, next))
 					<< then << ": " << at << " to " << next;
 				gives_back |= next == CHECKPOINT_RELEASES;
 				thawed |= next == CHECKPOINT_THAWS;
@@ -67,16 +67,17 @@ TEST(CheckpointDecide, FailureRollsBack)
 TEST(CheckpointDecide, EndStateIsFinal)
 {
 	for (int to = CHECKPOINT_INSPECTS; to <= CHECKPOINT_ENDED; to++)
-		EXPECT_FALSE(checkpoint_transition_valid(CHECKPOINT_ENDED, (enum checkpoint_state)to));
+		EXPECT_FALSE(checkpoint_transition_is_valid(CHECKPOINT_ENDED, (enum checkpoint_state)to));
 	for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-		EXPECT_FALSE(restart_transition_valid(RESTART_ENDED, (enum restart_state)to));
+		EXPECT_FALSE(restart_transition_is_valid(RESTART_ENDED, (enum restart_state)to));
 }
 
 TEST(RestartDecide, AdvancesOrEnds)
 {
 	for (int from = RESTART_READS; from < RESTART_ENDED; from++)
 		for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-			EXPECT_EQ(restart_transition_valid((enum restart_state)from, (enum restart_state)to),
+			EXPECT_EQ(restart_transition_is_valid((enum restart_state)from,
+							      (enum restart_state)to),
 				  to == from + 1 || to == RESTART_ENDED)
 				<< from << " to " << to;
 }

@@ -74,7 +74,7 @@ claims_port pinned_to(uint32_t node, bool dead)
 
 enum claims_verdict rule(const claims_port &p)
 {
-	return claims_rule_port(&p);
+	return claims_decide_port_action(&p);
 }
 
 TEST(ClaimsPort, FirstListenerWins)
@@ -157,11 +157,11 @@ TEST(ClaimsPort, HeldUntilCheckpointEnds)
 	claims_port p = held(SELF, SELF);
 
 	p.claim_busy = true;
-	EXPECT_FALSE(claims_rule_reopens(&p));
+	EXPECT_FALSE(claims_port_must_reopen(&p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(p)));
 	p.claim_busy = false;
-	EXPECT_TRUE(claims_rule_reopens(&p));
+	EXPECT_TRUE(claims_port_must_reopen(&p));
 	EXPECT_EQ(CLAIMS_END_SERVED, rule(p));
 	EXPECT_EQ(CLAIMS_RENEW, rule(bound(p)));
 }
@@ -170,7 +170,7 @@ TEST(ClaimsPort, HeldUntilCheckpointEnds)
 
 int answer(const claims_port &p, bool lent_used = false)
 {
-	return claims_rule_answer(&p, lent_used);
+	return claims_decide_answer(&p, lent_used);
 }
 
 TEST(ClaimsAnswer, WaitsUntilTheOutcomeIsKnown)
@@ -259,7 +259,7 @@ TEST(ClaimsValue, KeepsFieldsUnrelatedToSocket)
 	v.next = SELF;
 	v.addr[0] = 10;
 	v.flags = PORT_SOURCE | PORT_TOLD;
-	claims_rule_value(&v, &s, SELF);
+	claims_build_port_value(&v, &s, SELF);
 	EXPECT_EQ(5u, v.since_ms);
 	EXPECT_EQ(6u, v.share);
 	EXPECT_EQ(PORT_OWNED, v.state);
@@ -277,7 +277,7 @@ TEST(ClaimsValue, UdpSocketKeepsSourceFlag)
 	port_value v = {};
 
 	v.flags = PORT_SOURCE;
-	claims_rule_value(&v, &s, SELF);
+	claims_build_port_value(&v, &s, SELF);
 	EXPECT_EQ(PORT_SOURCE, v.flags);
 	EXPECT_EQ(0, memcmp(v.addr, s.addr.addr, 4));
 }
@@ -291,7 +291,7 @@ bool covers(const claims_sock &s, const char *vip, uint16_t port = 80, uint8_t p
 
 	k.proto = proto;
 	k.port = port;
-	return claims_rule_covers(&s, &k, &a, SELF);
+	return claims_rule_socket_covers_port(&s, &k, &a, SELF);
 }
 
 TEST(ClaimsSocket, CoversItsAddresses)
@@ -320,12 +320,12 @@ TEST(ClaimsSocket, LoopbackSocketIsNodeLocal)
 	k.proto = IPPROTO_TCP;
 	k.port = 80;
 	k.node = SELF;
-	EXPECT_TRUE(claims_rule_covers(&s, &k, NULL, SELF));
-	EXPECT_FALSE(claims_rule_covers(&all, &k, NULL, SELF));
+	EXPECT_TRUE(claims_rule_socket_covers_port(&s, &k, NULL, SELF));
+	EXPECT_FALSE(claims_rule_socket_covers_port(&all, &k, NULL, SELF));
 	k.node = OTHER;
-	EXPECT_FALSE(claims_rule_covers(&s, &k, NULL, SELF));
+	EXPECT_FALSE(claims_rule_socket_covers_port(&s, &k, NULL, SELF));
 	k.vip = 0;
-	EXPECT_FALSE(claims_rule_covers(&s, &k, NULL, SELF)) << "there is no such address";
+	EXPECT_FALSE(claims_rule_socket_covers_port(&s, &k, NULL, SELF)) << "there is no such address";
 }
 
 dip_event event(const char *text, uint8_t proto = IPPROTO_TCP, uint8_t flags = 0)
@@ -398,18 +398,19 @@ TEST(ClaimsLent, AskedOnceThenAnswered)
 {
 	claims_loan l = {};
 
-	EXPECT_EQ(EAGAIN, claims_rule_lent(NULL, OTHER, 0));
+	EXPECT_EQ(EAGAIN, claims_decide_loan_action(NULL, OTHER, 0));
 	l.lessee = OTHER;
 	l.state = LENT_ASKED;
-	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, OTHER, 1000000)) << "the request has its own timeout";
-	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, THIRD, 0)) << "the answer decides";
-	claims_rule_lent_reply(&l, 0, true, 1000);
-	EXPECT_EQ(0, claims_rule_lent(&l, OTHER, 1000));
-	EXPECT_EQ(EAGAIN, claims_rule_lent(&l, THIRD, 1000)) << "it has another lessee by now";
-	claims_rule_lent_reply(&l, 0, false, 1000);
-	EXPECT_EQ(EADDRINUSE, claims_rule_lent(&l, OTHER, 1000));
-	claims_rule_lent_reply(&l, -ETIMEDOUT, false, 1000);
-	EXPECT_EQ(EINPROGRESS, claims_rule_lent(&l, OTHER, 1000));
+	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, OTHER, 1000000))
+		<< "the request has its own timeout";
+	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, THIRD, 0)) << "the answer decides";
+	claims_record_loan_reply(&l, 0, true, 1000);
+	EXPECT_EQ(0, claims_decide_loan_action(&l, OTHER, 1000));
+	EXPECT_EQ(EAGAIN, claims_decide_loan_action(&l, THIRD, 1000)) << "it has another lessee by now";
+	claims_record_loan_reply(&l, 0, false, 1000);
+	EXPECT_EQ(EADDRINUSE, claims_decide_loan_action(&l, OTHER, 1000));
+	claims_record_loan_reply(&l, -ETIMEDOUT, false, 1000);
+	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, OTHER, 1000));
 }
 
 TEST(ClaimsLent, AnswerExpires)
@@ -419,10 +420,10 @@ TEST(ClaimsLent, AnswerExpires)
 			claims_loan l = {};
 
 			l.lessee = OTHER;
-			claims_rule_lent_reply(&l, status, given, 1000);
-			EXPECT_FALSE(claims_rule_lent_expired(&l, l.until_ms));
-			EXPECT_TRUE(claims_rule_lent_expired(&l, l.until_ms + 1));
-			EXPECT_EQ(EAGAIN, claims_rule_lent(&l, OTHER, l.until_ms + 1));
+			claims_record_loan_reply(&l, status, given, 1000);
+			EXPECT_FALSE(claims_loan_has_expired(&l, l.until_ms));
+			EXPECT_TRUE(claims_loan_has_expired(&l, l.until_ms + 1));
+			EXPECT_EQ(EAGAIN, claims_decide_loan_action(&l, OTHER, l.until_ms + 1));
 			EXPECT_LT(l.until_ms, 1000u + 10000)
 				<< "after OUTPORTS_GIVEN_MS the lessee reuses the port";
 		}
@@ -444,7 +445,7 @@ claims_group group(reuseport_chooser chooser, size_t n = 4)
 
 claims_group_action chosen(const claims_group &g)
 {
-	return claims_rule_group(&g);
+	return claims_decide_group_action(&g);
 }
 
 TEST(ClaimsShared, AttachesSelectorForApplications)
@@ -500,15 +501,15 @@ TEST(ClaimsShared, ChecksImmediatelyAndAfterSettling)
 {
 	claims_shared s = {};
 
-	EXPECT_FALSE(claims_rule_shared_due(&s, 1000)) << "nothing changed";
+	EXPECT_FALSE(claims_shared_check_is_due(&s, 1000)) << "nothing changed";
 	claims_rule_shared_changed(&s, 1000);
-	EXPECT_TRUE(claims_rule_shared_due(&s, 1000)) << "a managed group gained or lost a socket";
+	EXPECT_TRUE(claims_shared_check_is_due(&s, 1000)) << "a managed group gained or lost a socket";
 	EXPECT_GT(s.settled_ms, 1000u);
 	claims_rule_shared_checked(&s, true);
-	EXPECT_FALSE(claims_rule_shared_due(&s, s.settled_ms - 1));
-	EXPECT_TRUE(claims_rule_shared_due(&s, s.settled_ms));
+	EXPECT_FALSE(claims_shared_check_is_due(&s, s.settled_ms - 1));
+	EXPECT_TRUE(claims_shared_check_is_due(&s, s.settled_ms));
 	claims_rule_shared_checked(&s, false);
-	EXPECT_FALSE(claims_rule_shared_due(&s, s.settled_ms));
+	EXPECT_FALSE(claims_shared_check_is_due(&s, s.settled_ms));
 }
 
 TEST(ClaimsShared, SettlesDespiteContinuousBinds)

@@ -27,7 +27,7 @@ static struct ctl_request *kept;
 
 static void cmd_echo(void *arg, struct ctl_request *r, json_t *args)
 {
-	ctl_ok(r, json_pack("[O]", args));
+	ctl_reply_ok(r, json_pack("[O]", args));
 }
 
 static void cmd_keep(void *arg, struct ctl_request *r, json_t *args)
@@ -61,8 +61,8 @@ static void cmd_many(void *arg, struct ctl_request *r, json_t *args)
 	for (json_int_t i = 0; i < n; i++)
 		json_array_append_new(all,
 				      json_pack("{s:I,s:s}", "i", i, "text", "some words to make it longer"));
-	ctl_event(r, json_pack("{s:s}", "what", "counting"));
-	ctl_ok(r, all);
+	ctl_send_event(r, json_pack("{s:s}", "what", "counting"));
+	ctl_reply_ok(r, all);
 }
 
 static void cmd_flood(void *arg, struct ctl_request *r, json_t *args)
@@ -70,8 +70,8 @@ static void cmd_flood(void *arg, struct ctl_request *r, json_t *args)
 	std::string big(10000, 'x');
 
 	for (int i = 0; i < 1000; i++)
-		ctl_event(r, json_pack("{s:i,s:s}", "i", i, "text", big.c_str()));
-	ctl_ok(r, json_pack("[{s:b}]", "done", 1));
+		ctl_send_event(r, json_pack("{s:i,s:s}", "i", i, "text", big.c_str()));
+	ctl_reply_ok(r, json_pack("[{s:b}]", "done", 1));
 }
 
 static void cmd_fd(void *arg, struct ctl_request *r, json_t *args)
@@ -84,7 +84,7 @@ static void cmd_fd(void *arg, struct ctl_request *r, json_t *args)
 	}
 	ctl_send_fd(r, fd);
 	close(fd);
-	ctl_ok(r, NULL);
+	ctl_reply_ok(r, NULL);
 }
 
 static void cmd_detach(void *arg, struct ctl_request *r, json_t *args)
@@ -167,7 +167,7 @@ class CtlServer : public ::testing::Test {
 		ctl_register(ctl, "root", CTL_ROOT, cmd_echo, NULL);
 		ctl_register(ctl, "member", CTL_MEMBER, cmd_echo, NULL);
 		ctl_register(ctl, "quorum", CTL_QUORUM | CTL_ROOT, cmd_echo, NULL);
-		ctl_ready(ctl);
+		ctl_set_ready(ctl);
 	}
 	void TearDown() override
 	{
@@ -345,7 +345,7 @@ TEST_F(CtlServer, ChangesWaitForAnElection)
 	c.send("{\"cmd\":\"quorum\"}\n");
 	ASSERT_TRUE(until([] { return quorum_asked > 0; }));
 	has_quorum = true;
-	ctl_quorum(ctl);
+	ctl_on_quorum_regained(ctl);
 	EXPECT_EQ(WAITING, text(c));
 	EXPECT_EQ("{\"result\":[{}]}", text(c));
 }
@@ -410,7 +410,7 @@ TEST_F(CtlServer, WaitsUntilReady)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	shutdown(gone.j.fd, SHUT_RDWR);
 	EXPECT_EQ(-EAGAIN, jsonline_fill(&a.j));
-	ctl_ready(late);
+	ctl_set_ready(late);
 	EXPECT_EQ("{\"result\":[{}]}", text(a));
 	ctl_stop(late);
 	unlink((path2 + ".lock").c_str());
@@ -438,8 +438,8 @@ TEST_F(CtlServer, ClientGoesAwayHandlerEndsLater)
 	}
 	for (int i = 0; i < 20; i++)
 		uv_run(&loop, UV_RUN_NOWAIT);
-	ctl_event(kept, json_object());
-	ctl_ok(kept, json_pack("[{}]"));
+	ctl_send_event(kept, json_object());
+	ctl_reply_ok(kept, json_pack("[{}]"));
 }
 
 TEST_F(CtlServer, EndedRequestIsNeverClosedLater)
@@ -448,8 +448,8 @@ TEST_F(CtlServer, EndedRequestIsNeverClosedLater)
 
 	c.send("{\"cmd\":\"keep-watched\"}\n");
 	ASSERT_TRUE(until([] { return kept != NULL; }));
-	ctl_event(kept, json_pack("{s:i}", "n", 1));
-	ctl_ok(kept, NULL);
+	ctl_send_event(kept, json_pack("{s:i}", "n", 1));
+	ctl_reply_ok(kept, NULL);
 	EXPECT_EQ("{\"event\":{\"n\":1}}", text(c));
 	EXPECT_EQ("{\"result\":[]}", text(c));
 	EXPECT_EQ("end", text(c));
@@ -464,7 +464,7 @@ TEST_F(CtlServer, StopClosesAllClients)
 	ASSERT_EQ(0, ctl_start(&loop, path2.c_str(), &other));
 	ctl_register(other, "keep", 0, cmd_keep, NULL);
 	ctl_register(other, "keep-watched", 0, cmd_keep_watched, NULL);
-	ctl_ready(other);
+	ctl_set_ready(other);
 	Client a(path2), b(path2), idle(path2);
 	a.send("{\"cmd\":\"keep\"}\n");
 	ASSERT_TRUE(until([] { return kept != NULL; }));
@@ -478,7 +478,7 @@ TEST_F(CtlServer, StopClosesAllClients)
 	EXPECT_EQ("end", text(b));
 	EXPECT_EQ("end", text(idle));
 	ctl_fail(first, CTL_FAILED, "", "too late");
-	ctl_ok(kept, NULL);
+	ctl_reply_ok(kept, NULL);
 	unlink((path2 + ".lock").c_str());
 }
 
@@ -629,7 +629,7 @@ TEST_F(CtlServer, WatchSeesEventsInOrder)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	json_int_t first = 0;
 	for (int i = 0; i < 10; i++) {
-		ctl_publish(ctl, i == 5 ? "move" : "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event(ctl, i == 5 ? "move" : "port", json_pack("{s:i}", "n", i));
 		ASSERT_EQ(1, line(c));
 		json_t *e = json_object_get(c.got, "event");
 		json_int_t seq = json_integer_value(json_object_get(e, "seq"));
@@ -653,12 +653,12 @@ TEST_F(CtlServer, WatchResumes)
 		c.send("{\"cmd\":\"watch\"}\n");
 		for (int i = 0; i < 20; i++)
 			uv_run(&loop, UV_RUN_NOWAIT);
-		ctl_publish(ctl, "port", json_pack("{s:i}", "n", 0));
+		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", 0));
 		ASSERT_EQ(1, line(c));
 		seq = json_integer_value(json_object_get(json_object_get(c.got, "event"), "seq"));
 	}
 	for (int i = 1; i < 4; i++)
-		ctl_publish(ctl, "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", i));
 	Client c(path);
 	c.send("{\"cmd\":\"watch\",\"args\":{\"since\":" + std::to_string(seq) + "}}\n");
 	for (int i = 1; i < 4; i++) {
@@ -673,7 +673,7 @@ TEST_F(CtlServer, WatchReportsLostEvents)
 	int events = 0;
 
 	for (int i = 0; i < 3000; i++)
-		ctl_publish(ctl, "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", i));
 	Client c(path);
 	c.send("{\"cmd\":\"watch\",\"args\":{\"since\":1}}\n");
 	ASSERT_EQ(1, line(c));
@@ -702,7 +702,7 @@ TEST_F(CtlServer, SlowWatcherCostsNoMemoryAndSeesTheGap)
 	for (int i = 0; i < 20; i++)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	for (int i = 0; i < 5000; i++) {
-		ctl_publish(ctl, "port", json_pack("{s:i,s:s}", "n", i, "text", big.c_str()));
+		ctl_publish_event(ctl, "port", json_pack("{s:i,s:s}", "n", i, "text", big.c_str()));
 		uv_run(&loop, UV_RUN_NOWAIT);
 	}
 	while (last < 4999) {
@@ -742,7 +742,7 @@ TEST_F(CtlServer, SurvivesRandomInput)
 		for (int k = rand_r(&seed) % 4; k >= 0; k--)
 			uv_run(&loop, UV_RUN_NOWAIT);
 		if (round % 50 == 0)
-			ctl_publish(ctl, "port", json_object());
+			ctl_publish_event(ctl, "port", json_object());
 	}
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"echo\"}"));
 }
@@ -773,9 +773,9 @@ TEST(CtlArgs, TypesAndRanges)
 
 TEST(CtlTime, Rfc3339)
 {
-	json_t *t = ctl_time(1763636626123ull);
+	json_t *t = ctl_time_to_json(1763636626123ull);
 
 	EXPECT_STREQ("2025-11-20T11:03:46.123Z", json_string_value(t));
 	json_decref(t);
-	EXPECT_TRUE(json_is_null(ctl_time(0)));
+	EXPECT_TRUE(json_is_null(ctl_time_to_json(0)));
 }

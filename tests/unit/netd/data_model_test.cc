@@ -59,7 +59,7 @@ class World {
 		write(dir("n1"), latest);
 		write(dir("n2"), "own");
 		v.generation = 1;
-		data_entry_add(&v, "n1")->state = DATA_ARRIVED;
+		data_record_add_entry(&v, "n1")->state = DATA_ARRIVED;
 	}
 	~World()
 	{
@@ -86,8 +86,8 @@ class World {
 			interrupt();
 		else if (dice < 97)
 			revert(node);
-		else if (step == IDLE && !data_is_current(entry(node)) && entry(node)->old)
-			data_entry_add(&v, node.c_str())->old = OLD_PRUNED;
+		else if (step == IDLE && !data_entry_is_current(entry(node)) && entry(node)->old)
+			data_record_add_entry(&v, node.c_str())->old = OLD_PRUNED;
 	}
 
 	void heal()
@@ -129,7 +129,7 @@ class World {
 	}
 	std::string current()
 	{
-		return data_current(&v)->node;
+		return data_record_current_entry(&v)->node;
 	}
 	static void write(const std::string &at, const std::string &text)
 	{
@@ -166,14 +166,14 @@ class World {
 		char aside[PATH_MAX];
 		uint64_t identity;
 
-		if (step != IDLE || !data_task(entry(node)))
+		if (step != IDLE || !data_entry_pending_task(entry(node)))
 			return;
 		if (crashes && mounts && random() % 4)
 			crash_in([&] { data_task_run(entry(node), *dirs, current().c_str(), &identity); });
 		else
 			ASSERT_EQ(0, data_task_run(entry(node), *dirs, current().c_str(), &identity));
 		if (!crashes)
-			data_task_done(&v, node.c_str(), identity);
+			data_entry_complete_task(&v, node.c_str(), identity);
 		for (int i = 0; i < DATA_ASIDES; i++)
 			if (data_place_aside(*dirs, i, aside))
 				fs::remove_all(aside);
@@ -193,24 +193,25 @@ class World {
 		if (step != IDLE)
 			return;
 		if (entry(node)->state == DATA_CURRENT)
-			data_entry_add(&v, node.c_str())->state = DATA_ARRIVED;
+			data_record_add_entry(&v, node.c_str())->state = DATA_ARRIVED;
 		for (int i = 0; i < 3; i++)
 			do_task(node, false);
-		ASSERT_EQ(DATA_NO_TASK, data_task(entry(node)));
+		ASSERT_EQ(DATA_NO_TASK, data_entry_pending_task(entry(node)));
 		run_on(node);
 		starts++;
 	}
 
 	void announce(const std::string &node, bool restore)
 	{
-		if (step != IDLE || data_task(entry(node)) ||
-		    (!restore && (node == current() || data_task(data_current(&v)))))
+		if (step != IDLE || data_entry_pending_task(entry(node)) ||
+		    (!restore &&
+		     (node == current() || data_entry_pending_task(data_record_current_entry(&v)))))
 			return;
 		restores = restore;
 		source = current();
 		target = node;
 		incoming = restore ? "checkpoint" + std::to_string(++writes) : read(dir(source));
-		data_entry_add(&v, node.c_str())->incoming = INCOMING_PENDING;
+		data_record_add_entry(&v, node.c_str())->incoming = INCOMING_PENDING;
 		step = ANNOUNCED;
 	}
 
@@ -231,7 +232,7 @@ class World {
 			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 			break;
 		case SWAPPED:
-			data_switch(&v, target.c_str(), restores, 1);
+			data_record_switch_node(&v, target.c_str(), restores, 1);
 			left[source] = latest;
 			latest = restores ? incoming : latest;
 			switchovers++;
@@ -264,25 +265,25 @@ class World {
 		if (step == SWITCHED && random() % 2)
 			data_place_settle(dirs);
 		if (step == SWITCHED && !restores && random() % 2)
-			data_take_back(&v, source.c_str());
+			data_record_undo_switch(&v, source.c_str());
 		step = IDLE;
 	}
 
 	void revert(const std::string &node)
 	{
-		if (step != IDLE || entry(node)->old != OLD_KEPT || data_is_current(entry(node)) ||
-		    data_task(entry(node)))
+		if (step != IDLE || entry(node)->old != OLD_KEPT || data_entry_is_current(entry(node)) ||
+		    data_entry_pending_task(entry(node)))
 			return;
 		left[current()] = latest;
 		latest = left[node];
-		data_revert(&v, node.c_str(), 1);
+		data_record_revert(&v, node.c_str(), 1);
 		reverts++;
 	}
 
 	void check_disk(const std::string &node)
 	{
 		SCOPED_TRACE(node);
-		ASSERT_EQ(DATA_NO_TASK, data_task(entry(node)));
+		ASSERT_EQ(DATA_NO_TASK, data_entry_pending_task(entry(node)));
 		ASSERT_FALSE(fs::exists(base(node) + ".netssi"));
 		if (node != current() &&
 		    (base(node) == dir(node) ? fs::exists(dir(node)) : read(dir(node)) != "")) {
@@ -337,26 +338,26 @@ TEST(DataRecord, NamesAreOrderedByTheirLastUse)
 	struct data_value v = {};
 
 	for (const char *app : {"a", "b", "c", "d", "a", "e"})
-		data_use(&v, app, 1, nullptr);
+		data_record_note_use(&v, app, 1, nullptr);
 	EXPECT_STREQ("e", v.names[0]);
 	EXPECT_STREQ("a", v.names[1]);
-	EXPECT_FALSE(data_has_name(&v, "b"));
-	data_drop_name(&v, "e");
+	EXPECT_FALSE(data_record_has_name(&v, "b"));
+	data_record_drop_name(&v, "e");
 	EXPECT_STREQ("a", v.names[0]);
-	EXPECT_FALSE(data_has_name(&v, ""));
+	EXPECT_FALSE(data_record_has_name(&v, ""));
 }
 
 TEST(DataRecord, OnlyTheOldestSettledCopyMakesRoom)
 {
 	struct data_value v = {};
 
-	data_entry_add(&v, "0")->state = DATA_CURRENT;
+	data_record_add_entry(&v, "0")->state = DATA_CURRENT;
 	for (int i = 1; i < DATA_NODES; i++)
-		data_switch(&v, std::to_string(i).c_str(), false, 1);
-	EXPECT_EQ(nullptr, data_entry_add(&v, "new"));
-	data_task_done(&v, "5", 1);
-	data_task_done(&v, "3", 1);
-	data_switch(&v, "new", false, 1);
+		data_record_switch_node(&v, std::to_string(i).c_str(), false, 1);
+	EXPECT_EQ(nullptr, data_record_add_entry(&v, "new"));
+	data_entry_complete_task(&v, "5", 1);
+	data_entry_complete_task(&v, "3", 1);
+	data_record_switch_node(&v, "new", false, 1);
 	EXPECT_EQ(OLD_NONE, data_entry(&v, "3")->old);
 	EXPECT_EQ(OLD_KEPT, data_entry(&v, "5")->old);
 }

@@ -29,7 +29,7 @@ struct Freeze : testing::Test {
 	{
 		freeze_time d = estimate();
 
-		return freeze_time_part_name(freeze_time_dominant(&d));
+		return freeze_time_part_name(freeze_time_dominant_part(&d));
 	}
 	void measure(double ms)
 	{

@@ -27,7 +27,8 @@ Outcome play(uint64_t memory, uint64_t hot, double rate, double speed, double st
 	Outcome o{};
 	uint64_t next = memory;
 
-	while ((o.end = move_converge(memory, o.sent.data(), (unsigned int)o.sent.size())) == ENOUGH_NOT) {
+	while ((o.end = move_check_convergence(memory, o.sent.data(), (unsigned int)o.sent.size())) ==
+	       ENOUGH_NOT) {
 		double seconds = start + (double)next / speed;
 
 		o.sent.push_back(next);
@@ -88,7 +89,7 @@ TEST(MoveEnough, IterationLimit)
 	enum enough e = ENOUGH_NOT;
 
 	for (; sent.size() < 100 &&
-	       (e = move_converge(bytes, sent.data(), (unsigned int)sent.size())) == ENOUGH_NOT;
+	       (e = move_check_convergence(bytes, sent.data(), (unsigned int)sent.size())) == ENOUGH_NOT;
 	     bytes /= 2)
 		sent.push_back(bytes);
 	EXPECT_EQ(e, ENOUGH_LIMIT);
@@ -102,7 +103,7 @@ TEST(MoveEnough, AlwaysTerminates)
 		std::vector<uint64_t> sent;
 		uint64_t memory = (uint64_t)rand() << (rand() % 32);
 
-		while (move_converge(memory, sent.data(), (unsigned int)sent.size()) == ENOUGH_NOT) {
+		while (move_check_convergence(memory, sent.data(), (unsigned int)sent.size()) == ENOUGH_NOT) {
 			sent.push_back((uint64_t)rand() << (rand() % 32));
 			ASSERT_LE(sent.size(), (size_t)ROUNDS_MAX);
 		}

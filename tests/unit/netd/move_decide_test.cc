@@ -102,12 +102,12 @@ class Moves {
 
 	void become(Moment &m, enum source_state s)
 	{
-		EXPECT_TRUE(source_transition_valid(m.source, s)) << m.source << " to " << s << way(m);
+		EXPECT_TRUE(source_transition_is_valid(m.source, s)) << m.source << " to " << s << way(m);
 		m.source = s;
 	}
 	void become(Moment &m, enum target_state s)
 	{
-		EXPECT_TRUE(target_transition_valid(m.target, s)) << m.target << " to " << s << way(m);
+		EXPECT_TRUE(target_transition_is_valid(m.target, s)) << m.target << " to " << s << way(m);
 		m.target = s;
 	}
 
@@ -117,7 +117,7 @@ class Moves {
 
 		if (was.source == SOURCE_ENDED)
 			return;
-		switch (source_does(was.record, was.copy)) {
+		switch (source_decide_action(was.record, was.copy)) {
 		case SOURCE_CONTINUES:
 		case SOURCE_TAKES_BACK: /* possible at any time, by timeout or cancellation */
 			if (m.source == SOURCE_MOVES)
@@ -180,7 +180,7 @@ class Moves {
 			next(m, "the target hears of the abort", &was);
 			m = was;
 		}
-		switch (target_does(was.target, was.seen)) {
+		switch (target_decide_action(was.target, was.seen)) {
 		case TARGET_FLIPS:
 			if (was.record == MOVE_IMAGE_COMPLETE)
 				m.record = MOVE_FLIPPED;
@@ -295,7 +295,7 @@ class Moves {
 	/* Models move_target_reconcile(). */
 	void restart(Moment &m, enum supervisor_state k)
 	{
-		m.target = target_found(k, m.record);
+		m.target = target_state_after_restart(k, m.record);
 		m.seen = m.record;
 		if (k == SUPERVISOR_RUNNING)
 			become(m, TARGET_ENDED);

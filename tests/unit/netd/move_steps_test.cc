@@ -78,7 +78,7 @@ STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
-bool move_fastpath_agree(struct steps *, json_t *, uint32_t)
+bool move_fastpath_negotiate(struct steps *, json_t *, uint32_t)
 {
 	return false;
 }
@@ -87,15 +87,15 @@ void move_source_unref(struct move_source *s)
 {
 	s->pending--;
 }
-bool move_source_over(const struct move_source *s)
+bool move_source_is_over(const struct move_source *s)
 {
 	return s->state > SOURCE_MOVES;
 }
-const char *move_source_target(const struct move_source *)
+const char *move_source_target_name(const struct move_source *)
 {
 	return "n3";
 }
-void move_source_undo(struct move_source *s)
+void move_source_roll_back(struct move_source *s)
 {
 	undone = true;
 	s->state = SOURCE_ENDED;
@@ -107,7 +107,7 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(s->why, sizeof(s->why), fmt, ap);
 	va_end(ap);
-	move_source_undo(s);
+	move_source_roll_back(s);
 }
 
 /* Stubs for the linker; the tests never call them. */
@@ -172,7 +172,7 @@ class MoveSteps : public testing::Test {
 	void answer(int status)
 	{
 		EXPECT_EQ(s.pending, 2u) << "an answer is awaited";
-		steps_answer(&s.steps, status, nullptr, nullptr);
+		steps_resume_with_answer(&s.steps, status, nullptr, nullptr);
 	}
 	void answer_until(const char *name)
 	{

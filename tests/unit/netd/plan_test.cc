@@ -80,7 +80,7 @@ struct Cluster {
 		p.apps = apps.data();
 		p.n_apps = apps.size();
 		p.cpu_high = p.memory_high = 85;
-		plan_index(&p);
+		plan_build_index(&p);
 		return &p;
 	}
 
@@ -97,7 +97,7 @@ struct Cluster {
 
 		for (Node &n : nodes)
 			n.hot = PLAN_SUSTAINED;
-		for (; plan_next(index(), &m); plan_apply(&m))
+		for (; plan_next_move(index(), &m); plan_apply_move(&m))
 			moves += (moves.empty() ? "" : " ") + std::string(m.app->name) + ">" + m.to->name;
 		return moves;
 	}
@@ -105,7 +105,7 @@ struct Cluster {
 	std::string choose(const char *name, rules_occasion occasion)
 	{
 		Node *to;
-		plan_outcome outcome = plan_choose(index(), app(name), occasion, &to);
+		plan_outcome outcome = plan_choose_node(index(), app(name), occasion, &to);
 
 		return outcome == PLAN_FOUND ? to->name : outcome == PLAN_FULL ? "full" : "never";
 	}
@@ -232,8 +232,8 @@ TEST(Balance, SeparatesCompetitorsButLeavesAnOversizedApplication)
 	one.add("a", 1, 2);
 	one.add("tiny", 1, 0.01);
 	EXPECT_EQ(one.balance(), "");
-	EXPECT_STREQ(plan_stays(&one.p, one.app("a")), "no permitted node has room for it");
-	EXPECT_STREQ(plan_stays(&one.p, one.app("tiny")), "it causes too little of its node's load");
+	EXPECT_STREQ(plan_why_app_stays(&one.p, one.app("a")), "no permitted node has room for it");
+	EXPECT_STREQ(plan_why_app_stays(&one.p, one.app("tiny")), "it causes too little of its node's load");
 }
 
 TEST(Balance, RelievesMemoryIfTheTargetCanHoldTheImages)
@@ -253,8 +253,8 @@ TEST(Balance, TriesAnotherTargetAfterARefusal)
 	c.add("a", 1, 0.5);
 	c.add("b", 1, 0.5, 0.1, R"({"move":"manual"})");
 	c.nodes[0].hot = PLAN_SUSTAINED;
-	ASSERT_TRUE(plan_next(c.index(), &m));
-	plan_exclude(&m);
+	ASSERT_TRUE(plan_next_move(c.index(), &m));
+	plan_exclude_node(&m);
 	EXPECT_EQ(c.balance(), "a>n3");
 }
 
@@ -352,11 +352,11 @@ struct Simulation {
 		for (size_t i = 0; i < programs.size(); i++)
 			now.add(std::to_string(i), programs[i].node, programs[i].cpu * uniform(low, high),
 				programs[i].gib, programs[i].rules);
-		plan_filter(now.index(), &before.p);
-		if (plan_next(&now.p, &m)) {
+		plan_smooth_load(now.index(), &before.p);
+		if (plan_next_move(&now.p, &m)) {
 			migrate(moved = atoi(m.app->name), m.to->number);
 			m.app->node->hot = 0;
-			plan_apply(&m);
+			plan_apply_move(&m);
 		}
 		before = std::move(now);
 		return moved;

@@ -50,7 +50,7 @@ class Queue : public testing::Test {
 
 		p.nodes = copy;
 		p.n_nodes = 2;
-		const struct queued_job *job = queue_next(&p, list, n, 1);
+		const struct queued_job *job = queue_next_job(&p, list, n, 1);
 
 		return job ? std::string(job->name) + (copy[0].closed ? "" : " n1") +
 				       (copy[1].closed ? "" : " n2")
@@ -109,17 +109,17 @@ TEST_F(Queue, Format)
 	job.node = job.pin = job.uid = job.rules.cpus = UINT32_MAX;
 	memset(job.rules.nodes, 'n', 128);
 	memset(job.cmd, 'c', sizeof(job.cmd) - 1);
-	EXPECT_EQ(sizeof(text) - 1, queue_format(&job, text));
-	ASSERT_TRUE(queue_parse(text, &read));
+	EXPECT_EQ(sizeof(text) - 1, queue_format_job(&job, text));
+	ASSERT_TRUE(queue_parse_job(text, &read));
 	EXPECT_EQ(0, memcmp(&job.rules, &read.rules, sizeof(job.rules)));
 	EXPECT_EQ(job.order, read.order);
 	job.rules.nodes[128] = 'n';
 	job.cmd[0] = '\0';
-	queue_format(&job, text);
-	ASSERT_TRUE(queue_parse(text, &read));
+	queue_format_job(&job, text);
+	ASSERT_TRUE(queue_parse_job(text, &read));
 	EXPECT_STREQ("", read.rules.nodes);
 	EXPECT_STREQ("", read.cmd);
-	EXPECT_FALSE(queue_parse("1 2 3", &read));
+	EXPECT_FALSE(queue_parse_job("1 2 3", &read));
 }
 
 static size_t n_examined;
@@ -144,7 +144,7 @@ class Backlog : public Queue {
 
 		p.nodes = nodes;
 		p.n_nodes = 2;
-		struct queued_job *front = backlog_front(&backlog, &p, skip, &n);
+		struct queued_job *front = backlog_front_jobs(&backlog, &p, skip, &n);
 		std::string result = next_of(front, n);
 
 		free(front);

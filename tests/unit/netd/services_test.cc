@@ -112,7 +112,7 @@ class Cluster {
 			if (t.records[i].owner != node)
 				continue;
 			if (!t.apps[i])
-				instance_lose(&t.records[i].value, node);
+				instance_mark_lost(&t.records[i].value, node);
 			t.records[i].owner = t.apps[i];
 			t.records[i].version = log.size();
 		}
@@ -291,8 +291,8 @@ class Cluster {
 			all[k].healthy = all[k].serves = t.apps[k] &&
 							 t.records[k].value.state == INSTANCE_RUNNING;
 		}
-		const enum instance_turn turn = i < t.service.instances ? instance_turn(&t.service, all, i)
-									: TURN_LATER;
+		const enum instance_turn turn =
+			i < t.service.instances ? instance_decide_turn(&t.service, all, i) : TURN_LATER;
 
 		return turn == TURN_IF_STABLE ? TURN_NOW : turn;
 	}
@@ -311,7 +311,7 @@ class Cluster {
 			r.value.index = i;
 			r.value.state = INSTANCE_UNPLACED;
 			s.process.stopping |= s.process.alive; /* an orphan */
-			if (node == leader && instance_wanted(&t.service, i))
+			if (node == leader && instance_is_wanted(&t.service, i))
 				assign(node, i, t, r);
 			return;
 		}
@@ -328,7 +328,7 @@ class Cluster {
 		f.obstacle = nodes[node].drained ? "drained" : nullptr;
 		f.trial = TRIAL_PASSED;
 		f.turn = turn_of(t, i);
-		instance_decide(&f, &step);
+		instance_decide_step(&f, &step);
 		if (step.action == ACT_REPLACE) {
 			submit(node, i, r, step.owner, &step.next);
 			writes.back().service_version = t.service_version;
@@ -391,7 +391,7 @@ TEST(ServiceModel, RecoversAfterAnyFaultsAndThenRests)
 		const size_t entries = c.log.size();
 
 		for (unsigned int i = 0; i < SLOTS; i++) {
-			ASSERT_EQ(c.copies(i), instance_wanted(&service, i) ? 1u : 0u) << "instance " << i;
+			ASSERT_EQ(c.copies(i), instance_is_wanted(&service, i) ? 1u : 0u) << "instance " << i;
 			ASSERT_EQ(c.tables().records[i].owner, c.tables().apps[i]);
 			ASSERT_EQ(c.tables().records[i].value.state, c.copies(i) ? INSTANCE_RUNNING : 0);
 		}

@@ -99,7 +99,7 @@ struct request *of(void *arg, const char *name)
 
 bool look(void *arg)
 {
-	return steps_supervisor(&of(arg, "look")->steps, json_object(), 1);
+	return steps_call_supervisor(&of(arg, "look")->steps, json_object(), 1);
 }
 bool nothing(void *arg)
 {
@@ -108,17 +108,17 @@ bool nothing(void *arg)
 }
 bool write(void *arg)
 {
-	return steps_submit(&of(arg, "write")->steps, reinterpret_cast<struct kddm_batch *>(&there), 0);
+	return steps_submit_batch(&of(arg, "write")->steps, reinterpret_cast<struct kddm_batch *>(&there), 0);
 }
 bool applied(void *arg)
 {
 	const uint32_t self = 1;
 
-	return steps_applied(&of(arg, "applied")->steps, &self, 1, 1);
+	return steps_await_applied(&of(arg, "applied")->steps, &self, 1, 1);
 }
 bool tell(void *arg)
 {
-	return steps_peer(&of(arg, "tell")->steps, 2, "hear", json_object(), 1);
+	return steps_call_peer(&of(arg, "tell")->steps, 2, "hear", json_object(), 1);
 }
 
 /* Retry twice, then fail. */
@@ -269,7 +269,7 @@ bool look_until(void *arg)
 {
 	struct request *r = of(arg, "until");
 
-	return r->steps.tries < 2 && steps_later(&r->steps);
+	return r->steps.tries < 2 && steps_resume_later(&r->steps);
 }
 const struct step hello_step = {wait_for_hello, nullptr, nullptr, "no hello", 0};
 const struct step until_step = {look_until, nullptr, nullptr, "not yet", 1};
@@ -282,7 +282,7 @@ TEST_F(Steps, PollUntilConditionHolds)
 	while (r.begun.back() != "hello")
 		uv_run(&loop, UV_RUN_ONCE);
 	EXPECT_EQ(r.begun, (names{"until", "until", "until", "hello"}));
-	steps_answer(&r.steps, 0, nullptr, nullptr);
+	steps_resume_with_answer(&r.steps, 0, nullptr, nullptr);
 	EXPECT_EQ(r.end, "done");
 }
 
@@ -308,7 +308,7 @@ int halve(void *n)
 }
 bool let_halve(void *arg)
 {
-	return steps_work(&of(arg, "halve")->steps, halve, &number);
+	return steps_run_in_thread(&of(arg, "halve")->steps, halve, &number);
 }
 const struct step halve_step = {let_halve, nullptr, nullptr, "odd", 0};
 const struct step *const works[] = {&halve_step, &halve_step, &halve_step, nullptr};

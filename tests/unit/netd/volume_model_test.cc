@@ -427,7 +427,7 @@ class Explorer {
 			n.offer = peer.offer = PROPOSED;
 			peer.listening = peer.listening ? OLD_SECRET : DEAF;
 		}
-		if (!volume_apply(&v, step, &f, 0)) {
+		if (!volume_apply_change(&v, step, &f, 0)) {
 			const char *event = run(w, step);
 
 			return add(w, event, is_fault);
@@ -460,7 +460,7 @@ class Explorer {
 	{
 		volume_value v = value_of(w);
 
-		volume_give(&v, i + 1, phase, 0);
+		volume_transfer_ownership(&v, i + 1, phase, 0);
 		write_record(w, record_of(v), false);
 	}
 

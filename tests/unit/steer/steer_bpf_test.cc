@@ -40,7 +40,7 @@ struct Loaded {
 		o.flow_bits = flow_bits;
 		o.no_pin = true;
 		if (dip_bpf_load(&d, &o, 2, nullptr))
-			throw std::runtime_error(dip_bpf_error());
+			throw std::runtime_error(dip_bpf_last_error());
 	}
 	~Loaded()
 	{
@@ -48,7 +48,7 @@ struct Loaded {
 	}
 	dip_mem *mem()
 	{
-		return dip_bpf_mem(d);
+		return dip_bpf_get_tables(d);
 	}
 	struct dip_tables view()
 	{
@@ -60,7 +60,7 @@ static dip_stats stats(Loaded &l)
 {
 	dip_stats s{};
 
-	EXPECT_EQ(dip_bpf_stats(l.d, &s), 0);
+	EXPECT_EQ(dip_bpf_read_stats(l.d, &s), 0);
 	return s;
 }
 
@@ -432,10 +432,10 @@ static void random_tables(dip_mem *m, std::mt19937 &rnd)
 
 		switch (rnd() % 4) {
 		case 0:
-			dip_slot_own(m, rnd() % 2, rnd() % 2, port, a, 1, rnd() % 4 == 0);
+			dip_slot_set_owner(m, rnd() % 2, rnd() % 2, port, a, 1, rnd() % 4 == 0);
 			break;
 		case 1:
-			dip_slot_hold(m, rnd() % 2, rnd() % 2, port, a, b, 1);
+			dip_slot_set_hold(m, rnd() % 2, rnd() % 2, port, a, b, 1);
 			break;
 		}
 	}
@@ -550,8 +550,8 @@ TEST(Bpf, JiffiesConversionIsNeverLate)
 	clock_gettime(CLOCK_MONOTONIC, &t);
 	clock_getres(CLOCK_MONOTONIC_COARSE, &res);
 	uint64_t ns = t.tv_sec * 1000000000ull + t.tv_nsec;
-	ASSERT_EQ(dip_bpf_jiffies(l.d, ns, &now), 0);
-	ASSERT_EQ(dip_bpf_jiffies(l.d, ns + 1000000000ull, &second), 0);
+	ASSERT_EQ(dip_bpf_time_to_jiffies(l.d, ns, &now), 0);
+	ASSERT_EQ(dip_bpf_time_to_jiffies(l.d, ns + 1000000000ull, &second), 0);
 	EXPECT_LE(second - now, 1000000000ull / res.tv_nsec);
 	EXPECT_GE(second - now, 1000000000ull / res.tv_nsec - 5);
 
@@ -590,7 +590,7 @@ struct Pinned : ::testing::Test {
 	void TearDown() override
 	{
 		dip_bpf_close(d);
-		EXPECT_EQ(dip_bpf_unpin(dir.c_str()), 0) << dip_bpf_error();
+		EXPECT_EQ(dip_bpf_unpin(dir.c_str()), 0) << dip_bpf_last_error();
 		EXPECT_NE(access(dir.c_str(), F_OK), 0) << "nothing is left";
 	}
 	uint32_t xdp_on_v0()
@@ -607,13 +607,13 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 	bool reused = true;
 	int v0 = if_nametoindex("v0");
 
-	ASSERT_EQ(load(&reused), 0) << dip_bpf_error();
+	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
-	dip_lease_set(dip_bpf_mem(d), 4711);
-	dip_slot_own(dip_bpf_mem(d), 1, true, 53, 3, 9, false);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_error();
+	dip_lease_set(dip_bpf_get_tables(d), 4711);
+	dip_slot_set_owner(dip_bpf_get_tables(d), 1, true, 53, 3, 9, false);
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
 	uint32_t first = xdp_on_v0();
 	EXPECT_NE(first, 0u);
 
@@ -621,27 +621,27 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 	d = nullptr;
 	EXPECT_EQ(xdp_on_v0(), first) << "the data path must keep running without netd";
 
-	ASSERT_EQ(load(&reused, 9), 0) << dip_bpf_error();
+	ASSERT_EQ(load(&reused, 9), 0) << dip_bpf_last_error();
 	EXPECT_TRUE(reused);
-	EXPECT_EQ(dip_bpf_mem(d)->flow_mask, 63u) << "the pinned table's size takes precedence";
-	EXPECT_EQ(dip_lease_get(dip_bpf_mem(d)), 4711u);
-	EXPECT_EQ(dip_slot_get(dip_bpf_mem(d), 1, true, 53).owner, 3);
+	EXPECT_EQ(dip_bpf_get_tables(d)->flow_mask, 63u) << "the pinned table's size takes precedence";
+	EXPECT_EQ(dip_lease_get(dip_bpf_get_tables(d)), 4711u);
+	EXPECT_EQ(dip_slot_get(dip_bpf_get_tables(d), 1, true, 53).owner, 3);
 	EXPECT_EQ(xdp_on_v0(), first);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(xdp_on_v0(), first) << "replacing the program takes the link down on some NICs";
 
-	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), 0) << dip_bpf_error();
+	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(xdp_on_v0(), 0u);
 	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), -ENOENT);
 }
 
 TEST_F(Pinned, ALinkFollowsItsInterface)
 {
-	ASSERT_EQ(load(), 0) << dip_bpf_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_error();
+	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_last_error();
 	ASSERT_EQ(system("ip link del v0 && ip link add v0 type veth peer name v1 && ip link set v0 up"), 0);
 	EXPECT_EQ(xdp_on_v0(), 0u);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_last_error();
 	EXPECT_NE(xdp_on_v0(), 0u);
 	EXPECT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, 9999, 0, "none"), -ENODEV);
 }
@@ -663,9 +663,9 @@ TEST_F(Pinned, KernelsWithoutTcxGetFilters)
 	int v0 = if_nametoindex("v0");
 
 	for (int restart = 0; restart < 2; restart++) {
-		ASSERT_EQ(load(nullptr, 6, true), 0) << dip_bpf_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_error();
+		ASSERT_EQ(load(nullptr, 6, true), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
 		EXPECT_EQ(filters("ingress", "dip_tc_in"), 1);
 		EXPECT_EQ(filters("egress", "dip_tc_out"), 1);
 		if (!restart) {
@@ -675,10 +675,10 @@ TEST_F(Pinned, KernelsWithoutTcxGetFilters)
 				<< "the filter must remain without netd";
 		}
 	}
-	EXPECT_EQ(dip_bpf_detach(d, "in-v0"), 0) << dip_bpf_error();
+	EXPECT_EQ(dip_bpf_detach(d, "in-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(filters("ingress", "dip_tc_in"), 0);
 	EXPECT_EQ(filters("egress", "dip_tc_out"), 1);
-	EXPECT_EQ(dip_bpf_detach(d, "out-v0"), 0) << dip_bpf_error();
+	EXPECT_EQ(dip_bpf_detach(d, "out-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(filters("egress", "dip_tc_out"), 0);
 }
 
@@ -687,15 +687,15 @@ TEST_F(Pinned, ToolsReadWithoutNetd)
 	dip_bpf *ro;
 
 	EXPECT_EQ(dip_bpf_open(&ro, dir.c_str()), -ENOENT);
-	EXPECT_NE(strstr(dip_bpf_error(), "netd"), nullptr);
-	ASSERT_EQ(load(), 0) << dip_bpf_error();
-	dip_slot_own(dip_bpf_mem(d), 0, false, 80, 3, 9, false);
+	EXPECT_NE(strstr(dip_bpf_last_error(), "netd"), nullptr);
+	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
+	dip_slot_set_owner(dip_bpf_get_tables(d), 0, false, 80, 3, 9, false);
 	dip_bpf_close(d);
 	d = nullptr;
-	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_error();
-	EXPECT_EQ(dip_slot_get(dip_bpf_mem(ro), 0, false, 80).owner, 3);
+	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_last_error();
+	EXPECT_EQ(dip_slot_get(dip_bpf_get_tables(ro), 0, false, 80).owner, 3);
 	dip_stats s;
-	EXPECT_EQ(dip_bpf_stats(ro, &s), 0);
+	EXPECT_EQ(dip_bpf_read_stats(ro, &s), 0);
 	dip_bpf_close(ro);
 }
 
@@ -704,31 +704,33 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 	bool reused = true;
 	dip_bpf *old, *ro;
 
-	ASSERT_EQ(load(), 0) << dip_bpf_error();
-	EXPECT_FALSE(dip_bpf_foreign(d));
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0) << dip_bpf_error();
+	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
+	EXPECT_FALSE(dip_bpf_replaced_old_tables(d));
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
+		<< dip_bpf_last_error();
 	const uint32_t first = xdp_on_v0();
 	old = d;
-	dip_bpf_mem(old)->conf->abi = DIP_ABI - 1;
-	dip_lease_set(dip_bpf_mem(old), 4711);
+	dip_bpf_get_tables(old)->conf->abi = DIP_ABI - 1;
+	dip_lease_set(dip_bpf_get_tables(old), 4711);
 	d = nullptr;
 	/*
 	 * A read-only open reports the ABI mismatch, and the lease is not written to tables of another ABI.
 	 */
 	EXPECT_EQ(dip_bpf_open(&ro, dir.c_str()), -EPROTO);
-	EXPECT_NE(strstr(dip_bpf_error(), "another netssi version"), nullptr);
-	dip_bpf_lease(dir.c_str(), 0);
-	EXPECT_EQ(dip_bpf_mem(old)->conf->lease_expiry, 4711u);
-	ASSERT_EQ(load(&reused), 0) << dip_bpf_error();
+	EXPECT_NE(strstr(dip_bpf_last_error(), "another netssi version"), nullptr);
+	dip_bpf_set_lease(dir.c_str(), 0);
+	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u);
+	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
-	EXPECT_TRUE(dip_bpf_foreign(d));
-	EXPECT_EQ(dip_bpf_mem(d)->conf->abi, (unsigned)DIP_ABI);
-	EXPECT_EQ(dip_bpf_mem(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
+	EXPECT_TRUE(dip_bpf_replaced_old_tables(d));
+	EXPECT_EQ(dip_bpf_get_tables(d)->conf->abi, (unsigned)DIP_ABI);
+	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
 	EXPECT_EQ(xdp_on_v0(), first);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0) << dip_bpf_error();
+	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
+		<< dip_bpf_last_error();
 	EXPECT_NE(xdp_on_v0(), first) << "the program for the new tables must be attached";
 	dip_bpf_close(old);
-	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_error(); /* the new tables are pinned */
+	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_last_error(); /* the new tables are pinned */
 	dip_bpf_close(ro);
 }
 
@@ -736,11 +738,11 @@ TEST_F(Pinned, IncompletePinsAreRecreated)
 {
 	bool reused = true;
 
-	ASSERT_EQ(load(), 0) << dip_bpf_error();
+	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
 	dip_bpf_close(d);
 	d = nullptr;
 	unlink((dir + "/dip_conf").c_str());
-	ASSERT_EQ(load(&reused), 0) << dip_bpf_error();
+	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
 }
 
@@ -753,7 +755,7 @@ TEST(Bpf, PinFailureIsReported)
 	ASSERT_NE(mkdtemp(dir), nullptr);
 	o.pin_dir = dir;
 	EXPECT_NE(dip_bpf_load(&d, &o, 2, nullptr), 0);
-	EXPECT_NE(strstr(dip_bpf_error(), "mount -t bpf"), nullptr) << dip_bpf_error();
+	EXPECT_NE(strstr(dip_bpf_last_error(), "mount -t bpf"), nullptr) << dip_bpf_last_error();
 	EXPECT_NE(access(dir, F_OK), 0) << "the pin directory must be removed";
 }
 
@@ -770,7 +772,7 @@ static int load_as_nobody(const char *dir)
 	o.pin_dir = dir;
 	if (setresuid(65534, 65534, 65534) || !dip_bpf_load(&d, &o, 2, nullptr))
 		return 1;
-	return strstr(dip_bpf_error(), "run as root") ? 0 : 2;
+	return strstr(dip_bpf_last_error(), "run as root") ? 0 : 2;
 }
 
 TEST(Bpf, UnprivilegedLoadFailsCleanly)

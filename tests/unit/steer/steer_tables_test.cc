@@ -67,7 +67,7 @@ TEST(Tables, NewTablesAreEmpty)
 	EXPECT_NE(w.mem.conf->mark, 0u);
 	EXPECT_NE(w.mem.conf->flow_key, 0u);
 	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).word, 0u);
-	EXPECT_EQ(dip_home_port(&w.mem, false, 80), DIP_NOBODY);
+	EXPECT_EQ(dip_port_default_responder(&w.mem, false, 80), DIP_NOBODY);
 	EXPECT_EQ(dip_tables_init(&w.mem, 0), -EINVAL);
 	EXPECT_EQ(dip_tables_init(&w.mem, DIP_NODES_MAX), -EINVAL);
 	w.mem.conf->abi++;
@@ -129,8 +129,8 @@ TEST(Tables, VipChangesPreserveIndicesAndOtherVipsPorts)
 
 	ASSERT_EQ(dip_vip_add(&w.mem, &a), 0);
 	ASSERT_EQ(dip_vip_add(&w.mem, &b), 1);
-	dip_slot_own(&w.mem, 0, false, 80, 2, 1, false);
-	dip_slot_own(&w.mem, 1, false, 80, 3, 1, false);
+	dip_slot_set_owner(&w.mem, 0, false, 80, 2, 1, false);
+	dip_slot_set_owner(&w.mem, 1, false, 80, 3, 1, false);
 	EXPECT_EQ(dip_vip_add(&w.mem, &none), -EINVAL);
 
 	a = vip4(1, 0x77);
@@ -178,12 +178,12 @@ TEST(Tables, SlotsKeepTheExceptionsFlag)
 
 	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, 3), 0);
 	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_EXCEPTIONS);
-	dip_slot_own(&w.mem, 0, false, 80, 2, 5, true);
+	dip_slot_set_owner(&w.mem, 0, false, 80, 2, 5, true);
 	dip_slot s = dip_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS | DIP_SLOT_RELEASING);
 	EXPECT_EQ(s.owner, 2);
 	EXPECT_EQ(s.epoch, 5);
-	dip_slot_hold(&w.mem, 0, false, 80, 2, 3, 6);
+	dip_slot_set_hold(&w.mem, 0, false, 80, 2, 3, 6);
 	s = dip_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.state, DIP_SLOT_HOLD);
 	EXPECT_EQ(s.next, 3);
@@ -222,7 +222,7 @@ TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
 		}
 	}
 	dip_homes_set(&a.mem, nullptr, 0);
-	EXPECT_EQ(dip_home_port(&a.mem, true, 53), DIP_NOBODY);
+	EXPECT_EQ(dip_port_default_responder(&a.mem, true, 53), DIP_NOBODY);
 }
 
 TEST(Tables, PeersAreFoundByTheirMac)
@@ -438,7 +438,7 @@ TEST(Tables, FlowsAreListedWithAllFields)
 	f.vip = 3;
 	f.udp = true;
 	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_DROP, 9), 0);
-	dip_flow_each(
+	dip_flow_for_each(
 		&w.mem,
 		[](const dip_flow_spec *s, dip_flow_state state, uint16_t node, void *arg) {
 			EXPECT_EQ(state, DIP_FLOW_DROP);

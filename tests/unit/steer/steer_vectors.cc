@@ -563,13 +563,13 @@ static void apply(dip_mem *m, const std::string &line)
 	} else if (cmd == "front") {
 		set_front(m, w);
 	} else if (cmd == "own") {
-		dip_slot_own(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)), 1,
-			     w.size() > 5 && w[5] == "releasing");
+		dip_slot_set_owner(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)),
+				   1, w.size() > 5 && w[5] == "releasing");
 	} else if (cmd == "lease" && w.size() > 4) {
-		dip_slot_lease(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)));
+		dip_slot_set_lessee(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)));
 	} else if (cmd == "move") {
-		dip_slot_hold(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)),
-			      number(arg(5)), 1);
+		dip_slot_set_hold(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)),
+				  number(arg(5)), 1);
 	} else if (cmd == "group") {
 		set_group(m, w);
 	} else if (cmd == "goes") {

@@ -367,9 +367,9 @@ TEST_F(Module, TellsOfAWatchedFlow)
 	want.proto = DIP_PROTO_TCP;
 	want.on = 7;
 	dip_module_traces(&traces, keep, &told);
-	dip_bpf_watch(rig.bpf, 0, &want);
+	dip_bpf_trace_flow(rig.bpf, 0, &want);
 	rig.run(From::WIRE, {frame_for(6379), frame_for(80)});
-	dip_bpf_watch(rig.bpf, 0, nullptr);
+	dip_bpf_trace_flow(rig.bpf, 0, nullptr);
 	rig.run(From::WIRE, {frame_for(80)});
 	dip_module_traces(&traces, keep, &told);
 	nl_close(traces);

@@ -26,7 +26,7 @@ static int must(int result, const std::string &what)
 {
 	if (result < 0)
 		throw std::runtime_error(what + ": " + strerror(result == -1 ? errno : -result) + "; " +
-					 dip_bpf_error());
+					 dip_bpf_last_error());
 	return result;
 }
 
@@ -120,7 +120,7 @@ Rig::Rig()
 	o.flow_bits = 10;
 	o.no_pin = true;
 	must(dip_bpf_load(&bpf, &o, 2, nullptr), "programs");
-	mem = dip_bpf_mem(bpf);
+	mem = dip_bpf_get_tables(bpf);
 }
 
 Rig &Rig::get()
@@ -236,7 +236,7 @@ Fate Rig::run(From from, const Frames &frames)
 	last_taken();
 	for (int fd : stack_fds_)
 		packets_of(fd);
-	must(dip_bpf_stats(bpf, &before), "counters");
+	must(dip_bpf_read_stats(bpf, &before), "counters");
 	for (size_t i = 0; i < frames.size(); i++) {
 		put(from, frames[i]);
 		if ((i + 1) % BATCH && i + 1 < frames.size())
@@ -244,7 +244,7 @@ Fate Rig::run(From from, const Frames &frames)
 		drain(wire_fd_, fate.sent);
 		drain(queue_fd_, fate.held);
 	}
-	must(dip_bpf_stats(bpf, &after), "counters");
+	must(dip_bpf_read_stats(bpf, &after), "counters");
 	for (int fd : stack_fds_)
 		fate.taken += packets_of(fd);
 	for (int dir : {DIP_IN, DIP_OUT})

@@ -149,7 +149,7 @@
  *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
  *       parted     in the same format, what would block the migration without `streams`
  *       notes      in the same format, state that is not migrated; only with `notes`
- *       files      files that must exist on the target node; see ckpt_files()
+ *       files      files that must exist on the target node; see ckpt_list_needed_files()
  *       cpu        CPU features that the application may use
  *       conns      format in which ssi_core can export its connections, or 0 if it cannot
  *       conns_why  the reason if `conns` is 0
@@ -356,14 +356,14 @@
 #define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 
 /* List of X(enum supervisor_state value, name in the protocol). */
-#define SUPERVISOR_STATES(X)                                              \
-	X(SUPERVISOR_STARTING, "starting") /* not started yet */          \
-	X(SUPERVISOR_RUNNING, "running")                                  \
-	X(SUPERVISOR_PAUSED, "paused")	   /* after `pause` */            \
-	X(SUPERVISOR_FROZEN, "frozen")	   /* after `dump` */             \
-	X(SUPERVISOR_WAITING, "waiting")   /* waiting for images */       \
-	X(SUPERVISOR_RESTORED, "restored") /* stopped, before `resume` */ \
-	X(SUPERVISOR_MOVED, "moved")	   /* only relays stdio */        \
+#define SUPERVISOR_STATES(X)                                                  \
+	X(SUPERVISOR_STARTING, "starting") /* not started yet */              \
+	X(SUPERVISOR_RUNNING, "running")                                      \
+	X(SUPERVISOR_FROZEN_BY_USER, "paused") /* after `pause` */            \
+	X(SUPERVISOR_DUMPED, "frozen")	       /* after `dump` */             \
+	X(SUPERVISOR_WAITING, "waiting")       /* waiting for images */       \
+	X(SUPERVISOR_RESTORED, "restored")     /* stopped, before `resume` */ \
+	X(SUPERVISOR_MOVED, "moved")	       /* only relays stdio */        \
 	X(SUPERVISOR_EXITED, "exited")
 
 enum supervisor_state {

@@ -48,7 +48,7 @@ static void try_remove_cgroup(void *arg)
 		rmdir(dir);
 		app_cgroup_path(d->name, dir);
 		if (rmdir(dir) < 0 && errno == EBUSY && ++d->tries < TRIES) {
-			later_call(d->netd->loop, RETRY_MS, try_remove_cgroup, d);
+			deferred_call_schedule(d->netd->loop, RETRY_MS, try_remove_cgroup, d);
 			return;
 		}
 	}
@@ -89,7 +89,7 @@ bool app_cgroup_contains(const char *name, pid_t pid)
 	return false;
 }
 
-bool app_cgroup_any(void)
+bool app_cgroup_any_exists(void)
 {
 	char slice[PATH_MAX];
 
@@ -143,7 +143,7 @@ void app_cgroup_kill_frozen(void)
  * systemd removes empty scopes itself. Without it, the processes may still be exiting, so removal is retried
  * for a while. The cgroup is kept if a new supervisor appears.
  */
-void app_cgroup_drop(struct netd *n, const char *name)
+void app_cgroup_remove(struct netd *n, const char *name)
 {
 	struct drop *d = sd_booted() > 0 ? NULL : calloc(1, sizeof(*d));
 
@@ -151,5 +151,5 @@ void app_cgroup_drop(struct netd *n, const char *name)
 		return;
 	d->netd = n;
 	snprintf(d->name, sizeof(d->name), "%s", name);
-	later_call(n->loop, 0, try_remove_cgroup, d);
+	deferred_call_schedule(n->loop, 0, try_remove_cgroup, d);
 }

@@ -59,12 +59,12 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_valu
 	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 	struct app_value was;
 
-	if (!k || !objects_app(&n->sets, app, v, obj) || v->node != member_self(n->member) ||
+	if (!k || !objects_read_app(&n->sets, app, v, obj) || v->node != member_own_number(n->member) ||
 	    v->state != APP_RUNNING)
 		return false;
 	was = *v;
 	copy_health(v, supervisor_status(k));
-	v->modes = app_modes(supervisor_hello(k));
+	v->modes = app_localhost_modes_from_hello(supervisor_hello(k));
 	return v->flags != was.flags || v->modes != was.modes ||
 	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }

@@ -115,7 +115,7 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 {
 	struct netd *n = arg;
 	json_t *cursor = json_object_get(request, "after");
-	json_t *after = json_object_get(cursor, member_self_name(n->member))
+	json_t *after = json_object_get(cursor, member_own_name(n->member))
 				?: json_object_get(cursor, NEWEST);
 	const char *name = field_text(request, "app");
 	_cleanup_(globfree) glob_t found = {0};
@@ -187,8 +187,9 @@ static void on_histories(void *arg, json_t *answers)
 	omitted |= json_array_size(t.lines) < i;
 	json_array_foreach(t.lines, i, line) json_array_append(texts, json_array_get(line, 1));
 	json_decref(t.lines);
-	ctl_ok(m->request, json_pack("[{so ss so so so sb}]", "lines", texts, "state", "service", "cursor",
-				     m->cursor, "missing", m->missing, "full", full, "omitted", omitted));
+	ctl_reply_ok(m->request,
+		     json_pack("[{so ss so so so sb}]", "lines", texts, "state", "service", "cursor",
+			       m->cursor, "missing", m->missing, "full", full, "omitted", omitted));
 }
 
 static void add_if_down(void *missing, const struct member_node *node)
@@ -197,14 +198,15 @@ static void add_if_down(void *missing, const struct member_node *node)
 		json_array_append_new(missing, json_string(node->info->name));
 }
 
-void app_history_answer(struct netd *n, struct ctl_request *r, const char *name, int64_t lines, json_t *after)
+void app_history_answer_request(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
+				json_t *after)
 {
 	json_auto_t *request =
 		json_pack("{ss sI sO*}", "app", name, "lines", (json_int_t)lines, "after", after);
 	struct merge *m = must(malloc(sizeof(*m)));
 
 	*m = (struct merge){r, lines, json_is_object(after) ? json_copy(after) : json_object(), json_array()};
-	member_each(n->member, add_if_down, m->missing);
+	member_for_each_node(n->member, add_if_down, m->missing);
 	datapath_ask(n->datapath, 0, "app-history", request, ANSWER_MS, on_histories, m);
 }
 
@@ -215,10 +217,10 @@ bool app_history_exists(struct netd *n, const char *name)
 
 	snprintf(service, sizeof(service), "%.*s", (int)strcspn(name, "@/"), name);
 	return service_find(&n->sets, service) &&
-	       (!objects_app(&n->sets, name, &v, NULL) || v.flags & APP_SERVICE);
+	       (!objects_read_app(&n->sets, name, &v, NULL) || v.flags & APP_SERVICE);
 }
 
 int app_history_start(struct netd *n)
 {
-	return peer_handle(n->peers, "app-history", peer_history, n);
+	return peer_register_handler(n->peers, "app-history", peer_history, n);
 }

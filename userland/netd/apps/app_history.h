@@ -16,8 +16,8 @@ bool app_history_exists(struct netd *n, const char *name);
  * Replies with {"lines","state","cursor","missing"}. "missing" lists the nodes that did not contribute. `after` is
  * NULL, or the "cursor" of an earlier reply, whose lines are then left out.
  */
-void app_history_answer(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
-			json_t *after);
+void app_history_answer_request(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
+				json_t *after);
 int app_history_start(struct netd *n);
 
 #endif

@@ -30,7 +30,7 @@ enum streams_mode app_localhost_mode(const struct netd *n, const struct app_valu
 	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
 }
 
-uint8_t app_modes(json_t *hello)
+uint8_t app_localhost_modes_from_hello(json_t *hello)
 {
 	int tcp = field_contains(hello, "flags", "local-tcp") ? TCP_AUTO : TCP_PLAIN;
 
@@ -41,7 +41,7 @@ uint8_t app_modes(json_t *hello)
 
 void app_localhost_json(const struct netd *n, const struct app_value *v, json_t *to)
 {
-	const char *node = member_name(n->member, v->node), *home = app_home(n, v);
+	const char *node = member_node_name(n->member, v->node), *home = app_home_node(n, v);
 	enum streams_mode mode = app_localhost_mode(n, v);
 	bool both = mode == STREAMS_AUTO && strcmp(node, home);
 

@@ -109,13 +109,14 @@ static void on_log_lines_reply(void *arg, int status, json_t *answer)
 {
 	struct search *s = arg;
 	json_t *lines = json_object_get(answer, "lines");
-	const char *node = member_name(s->netd->member, s->node);
+	const char *node = member_node_name(s->netd->member, s->node);
 
 	if (status < 0 || !lines)
 		ctl_fail(s->request, CTL_FAILED, "try again",
 			 "the log of %s is on %s, which does not respond", s->app, node);
 	else
-		ctl_ok(s->request, json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
+		ctl_reply_ok(s->request,
+			     json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
 	free(s);
 }
 
@@ -150,7 +151,7 @@ static void search_node(void *arg, const struct member_node *node)
 {
 	struct search *s = arg;
 	uint32_t number = node->info->number;
-	struct question *q = member_alive(s->netd->member, number) ? malloc(sizeof(*q)) : NULL;
+	struct question *q = member_node_is_alive(s->netd->member, number) ? malloc(sizeof(*q)) : NULL;
 
 	if (!q)
 		return;
@@ -159,7 +160,7 @@ static void search_node(void *arg, const struct member_node *node)
 	request_log(s, number, 0, on_log_time_reply, q);
 }
 
-void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
+void app_log_answer_request(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
 {
 	struct search *s = strlen(app) < APP_NAME_MAX ? calloc(1, sizeof(*s)) : NULL;
 
@@ -172,7 +173,7 @@ void app_log_answer(struct netd *n, struct ctl_request *r, const char *app, int6
 	s->lines = lines;
 	s->pending = 1; /* reference held by this function */
 	strcpy(s->app, app);
-	member_each(n->member, search_node, s);
+	member_for_each_node(n->member, search_node, s);
 	search_unref(s);
 }
 
@@ -187,5 +188,5 @@ static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_
 
 int app_log_start(struct netd *n)
 {
-	return peer_handle(n->peers, "app-log", peer_app_log, n);
+	return peer_register_handler(n->peers, "app-log", peer_app_log, n);
 }

@@ -35,7 +35,8 @@ static struct app_run *run_new(struct netd *n, const char *name, const struct kd
 
 static bool run_is_current(const struct app_run *l, struct app_value *v, const struct kddm_object **obj)
 {
-	return l->netd->apps && objects_app(&l->netd->sets, l->name, v, obj) && (*obj)->epoch == l->epoch;
+	return l->netd->apps && objects_read_app(&l->netd->sets, l->name, v, obj) &&
+	       (*obj)->epoch == l->epoch;
 }
 
 static void on_run_written(void *arg, int status, uint64_t index)
@@ -54,21 +55,21 @@ static int release_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj;
 
 	/* If a migration has started in the meantime, its outcome decides who owns the name. */
-	if (!run_is_current(l, NULL, &obj) || (l->tried && objects_move(&n->sets, l->name, NULL, NULL)))
+	if (!run_is_current(l, NULL, &obj) || (l->tried && objects_read_move(&n->sets, l->name, NULL, NULL)))
 		return KDDM_NO_CHANGE;
 	l->tried = true;
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
 		       ?: claims_remove_app(n->claims, b, l->name);
 }
 
-void apps_release(struct netd *n, const char *name)
+void apps_release_name(struct netd *n, const char *name)
 {
 	static const struct kddm_write release = {.fill = release_fill, .done = on_run_written};
 	const struct kddm_object *obj;
 	struct app_value v;
 	struct app_run *l;
 
-	if (!objects_app(&n->sets, name, &v, &obj) || v.node != member_self(n->member))
+	if (!objects_read_app(&n->sets, name, &v, &obj) || v.node != member_own_number(n->member))
 		return;
 	l = run_new(n, name, obj);
 	if (l)
@@ -97,7 +98,7 @@ void apps_publish_as(struct netd *n, const char *name, const struct app_value *v
 	const struct kddm_object *obj;
 	struct app_run *l;
 
-	if (!objects_app(&n->sets, name, NULL, &obj))
+	if (!objects_read_app(&n->sets, name, NULL, &obj))
 		return;
 	l = run_new(n, name, obj);
 	if (!l)
@@ -108,10 +109,10 @@ void apps_publish_as(struct netd *n, const char *name, const struct app_value *v
 	kddm_write_begin(n->kddm, &write, l);
 }
 
-void apps_publish(struct netd *n, const char *name, uint32_t pid)
+void apps_mark_running(struct netd *n, const char *name, uint32_t pid)
 {
 	struct app_value v;
 
-	if (objects_app(&n->sets, name, &v, NULL) && v.node == member_self(n->member))
+	if (objects_read_app(&n->sets, name, &v, NULL) && v.node == member_own_number(n->member))
 		apps_publish_as(n, name, &v, pid);
 }

@@ -28,11 +28,11 @@ static struct {
 
 static void search(void *arg)
 {
-	unsigned int count = app_cgroup_any() ? cgroup_return_strays(cgroup_root(), NETD_CGROUP) : 0;
+	unsigned int count = app_cgroup_any_exists() ? cgroup_return_strays(cgroup_root(), NETD_CGROUP) : 0;
 
 	if (count)
 		log_notice("moved %u processes back into the cgroups of their applications", count);
-	strays.due = strays.fd < 0 ? later_call(strays.loop, BLIND_MS, search, NULL) : NULL;
+	strays.due = strays.fd < 0 ? deferred_call_schedule(strays.loop, BLIND_MS, search, NULL) : NULL;
 }
 
 /* An event without a file means that events were lost. */
@@ -53,7 +53,7 @@ static void on_writes(uv_poll_t *poll, int status, int events)
 		_close_ int fd = e->fd;
 
 		if (!strays.due && may_have_left(fd))
-			strays.due = later_call(strays.loop, SETTLE_MS, search, NULL);
+			strays.due = deferred_call_schedule(strays.loop, SETTLE_MS, search, NULL);
 	}
 }
 
@@ -62,7 +62,7 @@ void app_strays_start(uv_loop_t *loop)
 	_close_ int fd = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
 
 	strays.loop = loop;
-	strays.due = later_call(loop, 0, search, NULL);
+	strays.due = deferred_call_schedule(loop, 0, search, NULL);
 	if (fanotify_mark(fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, FAN_MODIFY, AT_FDCWD, cgroup_root() ?: "") <
 		    0 ||
 	    uv_poll_init(loop, &strays.poll, fd) < 0)
@@ -74,7 +74,7 @@ void app_strays_start(uv_loop_t *loop)
 
 void app_strays_stop(void)
 {
-	later_cancel(&strays.due);
+	deferred_call_cancel(&strays.due);
 	if (strays.fd >= 0)
 		uv_close((uv_handle_t *)&strays.poll, NULL);
 	close_fd(&strays.fd);

@@ -30,13 +30,13 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 	struct weigh *w = arg;
 	struct app_value v;
 
-	if (!objects_app(&w->netd->sets, w->app, &v, &obj) || !v.share)
+	if (!objects_read_app(&w->netd->sets, w->app, &v, &obj) || !v.share)
 		return -ENOENT;
 	if (v.share == w->share)
 		return KDDM_NO_CHANGE;
 	v.share = w->share;
-	if (apps_keeps_changes(w->netd, &v))
-		kept_set(b, &w->netd->sets, w->app, "weight", json_integer(w->share - 1));
+	if (apps_changes_are_kept(w->netd, &v))
+		kept_state_set_field(b, &w->netd->sets, w->app, "weight", json_integer(w->share - 1));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 
@@ -50,8 +50,8 @@ static void on_weight_written(void *arg, int status, uint64_t index)
 	else if (status)
 		ctl_fail_status(w->request, status, w->app);
 	else
-		ctl_ok(w->request, json_pack("[{ss si sb}]", "app", w->app, "weight", w->share - 1, "changed",
-					     index != 0));
+		ctl_reply_ok(w->request, json_pack("[{ss si sb}]", "app", w->app, "weight", w->share - 1,
+						   "changed", index != 0));
 	free(w);
 }
 
@@ -71,7 +71,7 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
 		return;
 	}
-	if (!objects_app(&n->sets, app, &v, NULL)) {
+	if (!objects_read_app(&n->sets, app, &v, NULL)) {
 		apps_fail_unknown(n, r, app);
 		return;
 	}
@@ -98,10 +98,10 @@ void app_weight_settle(struct netd *n, const char *name)
 	const struct supervisor_status *status = supervisor_status(k);
 	struct app_value v;
 
-	if (status->record && objects_app(&n->sets, name, &v, NULL) && v.share &&
+	if (status->record && objects_read_app(&n->sets, name, &v, NULL) && v.share &&
 	    v.share - 1 != status->weight)
 		supervisor_call(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
-				SUPERVISOR_MS, supervisor_ignore, NULL);
+				SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 void app_weight_start(struct netd *n)

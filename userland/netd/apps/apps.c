@@ -33,7 +33,7 @@
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
-bool apps_settled(const struct netd *n)
+bool apps_are_settled(const struct netd *n)
 {
 	return n->apps && n->apps->settled;
 }
@@ -43,18 +43,18 @@ struct supervisors *apps_supervisors(struct apps *a)
 	return a->supervisors;
 }
 
-bool apps_keeps_changes(struct netd *n, const struct app_value *v)
+bool apps_changes_are_kept(struct netd *n, const struct app_value *v)
 {
 	return v->flags & APP_SERVICE && member_all_have_level(n->member, LEVEL_0_4);
 }
 
-void apps_say(struct netd *n, const char *name, const char *text)
+void apps_log_to_app(struct netd *n, const char *name, const char *text)
 {
 	struct supervisor *k = n->apps ? supervisors_find(n->apps->supervisors, name) : NULL;
 
 	if (k)
 		supervisor_call(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore, NULL);
+				supervisor_ignore_reply, NULL);
 }
 
 void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const char *why)
@@ -63,7 +63,7 @@ void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const cha
 	struct app_value v;
 	bool fatal;
 
-	if (!k || !objects_app(&n->sets, name, &v, NULL))
+	if (!k || !objects_read_app(&n->sets, name, &v, NULL))
 		return;
 	fatal = supervisor_status(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
 	supervisor_call(k,
@@ -71,21 +71,21 @@ void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const cha
 				  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
 					       "start the program without --share",
 					       port, why)),
-			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
-void apps_tell_source(struct netd *n, struct supervisor *k, bool node)
+void apps_apply_source_address(struct netd *n, struct supervisor *k, bool node)
 {
 	const struct supervisor_status *status = supervisor_status(k);
 
 	if (status->source_node && status->cgroup_id)
-		ephemeral_ports_group(n->datapath, status->cgroup_id, node);
+		ephemeral_ports_set_for_cgroup(n->datapath, status->cgroup_id, node);
 }
 
 /* A node running an older release may have left the home field empty or cleared it. */
-const char *app_home(const struct netd *n, const struct app_value *v)
+const char *app_home_node(const struct netd *n, const struct app_value *v)
 {
-	return *v->home ? v->home : member_name(n->member, v->origin);
+	return *v->home ? v->home : member_node_name(n->member, v->origin);
 }
 
 /* ---- names --------------------------------------------------------------------- */
@@ -104,7 +104,7 @@ static enum name_does decide_name_action(struct netd *n, const char *name, enum 
 void apps_release_ended(struct netd *n, const char *name)
 {
 	if (decide_name_action(n, name, NAME_SUPERVISOR_GONE) == NAME_ENDS)
-		apps_release(n, name);
+		apps_release_name(n, name);
 }
 
 /* ---- supervisor events ---- */
@@ -113,18 +113,18 @@ static void settle_app(struct netd *n, const char *name)
 {
 	app_health_settle(n, name);
 	app_weight_settle(n, name);
-	constraints_settle(n, name);
+	constraints_sync_rules(n, name);
 }
 
 static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	apps_tell_source(n, k, true);
+	apps_apply_source_address(n, k, true);
 	data_reconcile();
 	if (!starts_hello(n, k))
 		n->apps->events->hello(n, k);
-	if (apps_settled(n))
+	if (apps_are_settled(n))
 		settle_app(n, supervisor_name(k));
 }
 
@@ -150,14 +150,14 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 
 		log_exit(supervisor_name(k), event);
 		json_object_set_new(publish, "app", json_string(supervisor_name(k)));
-		ctl_publish(n->ctl, "app-exited", publish);
+		ctl_publish_event(n->ctl, "app-exited", publish);
 		if (decide_name_action(n, supervisor_name(k), NAME_EXITED) == NAME_ENDS)
-			apps_release(n, supervisor_name(k));
+			apps_release_name(n, supervisor_name(k));
 	}
 	if (what == SUPERVISOR_EVENT_HEALTH)
 		app_health_changed(n, supervisor_name(k), event);
 	else if (what == SUPERVISOR_EVENT_UNPAUSED)
-		freeze_settle(n, supervisor_name(k));
+		freeze_reconcile_state(n, supervisor_name(k));
 	else
 		n->apps->events->event(n, k, what, event);
 }
@@ -178,13 +178,13 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
-	if ((supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_PAUSED) &&
+	if ((supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
 	    strrchr(supervisor_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
-	apps_tell_source(n, k, false);
+	apps_apply_source_address(n, k, false);
 	n->apps->events->gone(n, k);
 	apps_release_ended(n, supervisor_name(k));
-	app_cgroup_drop(n, supervisor_name(k));
+	app_cgroup_remove(n, supervisor_name(k));
 	if (json_object_get(supervisor_hello(k), "image")) /* it may have been killed */
 		layer_sweep(n->loop);
 }
@@ -194,11 +194,11 @@ static void supervisor_unheard(void *arg, const char *name)
 {
 	struct netd *n = arg;
 
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		return; /* apps_reconcile() will handle it */
 	n->apps->events->unheard(n, name);
 	if (decide_name_action(n, name, NAME_NO_HELLO) == NAME_ENDS)
-		apps_release(n, name);
+		apps_release_name(n, name);
 }
 
 static const struct supervisor_events supervisor_events = {
@@ -214,7 +214,7 @@ static void app_changed(void *arg, const struct kddm_object *obj)
 {
 	struct netd *n = arg;
 
-	ctl_publish(n->ctl, "app", app_json(n, obj));
+	ctl_publish_event(n->ctl, "app", app_json(n, obj));
 }
 
 /*
@@ -231,7 +231,7 @@ static void app_granted(struct netd *n, const char *name)
 		break;
 	case NAME_ENDS:
 		log_notice("application %s: the start was abandoned before the name was granted", name);
-		apps_release(n, name);
+		apps_release_name(n, name);
 	}
 }
 
@@ -241,8 +241,8 @@ static void app_inserted(void *arg, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	app_changed(n, obj);
-	objects_name(obj, name);
-	if (apps_settled(n) && obj->owner == member_self(n->member))
+	objects_key_to_name(obj, name);
+	if (apps_are_settled(n) && obj->owner == member_own_number(n->member))
 		app_granted(n, name);
 }
 
@@ -252,37 +252,37 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	char name[APP_NAME_MAX];
 
 	app_changed(n, obj);
-	objects_name(obj, name);
-	if (apps_settled(n) && obj->owner == member_self(n->member))
+	objects_key_to_name(obj, name);
+	if (apps_are_settled(n) && obj->owner == member_own_number(n->member))
 		settle_app(n, name);
 }
 
-bool apps_started_here(struct netd *n, const char *name, struct app_value *out)
+bool apps_is_started_here(struct netd *n, const char *name, struct app_value *out)
 {
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 
-	return objects_app(&n->sets, name, out, NULL) && (!self || out->origin == self);
+	return objects_read_app(&n->sets, name, out, NULL) && (!self || out->origin == self);
 }
 
-void apps_lost(struct netd *n, const char *name, uint32_t node)
+void apps_report_app_lost(struct netd *n, const char *name, uint32_t node)
 {
 	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
 	char text[128] = "it exited on another node";
 
-	switch (name_loss(supervisor_state(k), node, node && member_alive(n->member, node))) {
+	switch (name_loss(supervisor_state(k), node, node && member_node_is_alive(n->member, node))) {
 	case LOSS_UNREPORTED:
 		return;
 	case LOSS_ELSEWHERE:
 		break;
 	case LOSS_ENDED:
-		snprintf(text, sizeof(text), "it exited on %s", member_name(n->member, node));
+		snprintf(text, sizeof(text), "it exited on %s", member_node_name(n->member, node));
 		break;
 	case LOSS_DIED:
 		snprintf(text, sizeof(text), "it was running on %s, which failed",
-			 member_name(n->member, node));
+			 member_node_name(n->member, node));
 	}
 	supervisor_call(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, SUPERVISOR_MS,
-			supervisor_ignore, NULL);
+			supervisor_ignore_reply, NULL);
 }
 
 static void app_removed(void *arg, const struct kddm_object *old)
@@ -291,11 +291,11 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	char name[APP_NAME_MAX];
 	struct app_value v;
 
-	objects_name(old, name);
+	objects_key_to_name(old, name);
 	object_read(old, &v, sizeof(v));
-	if (v.origin == member_self(n->member) && !member_alive(n->member, old->owner))
-		apps_lost(n, name, old->owner);
-	ctl_publish(n->ctl, "app-removed", json_pack("{s:s%}", "app", old->key, old->key_len));
+	if (v.origin == member_own_number(n->member) && !member_node_is_alive(n->member, old->owner))
+		apps_report_app_lost(n, name, old->owner);
+	ctl_publish_event(n->ctl, "app-removed", json_pack("{s:s%}", "app", old->key, old->key_len));
 }
 
 static void undrain_supervisor(struct netd *n, const char *name)
@@ -303,19 +303,19 @@ static void undrain_supervisor(struct netd *n, const char *name)
 	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
 
 	if (supervisor_state(k) == SUPERVISOR_MOVED && supervisor_status(k)->record &&
-	    !member_drained(n->member, member_self(n->member)))
-		supervisor_call(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS, supervisor_ignore,
-				NULL);
+	    !member_node_is_drained(n->member, member_own_number(n->member)))
+		supervisor_call(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
 }
 
 static void app_entry_done(void *arg, uint64_t index)
 {
 	struct netd *n = arg;
-	bool drained = member_drained(n->member, member_self(n->member));
+	bool drained = member_node_is_drained(n->member, member_own_number(n->member));
 
 	/* Leaving the cluster clears the drain flag too, but the supervisors must then stay drained. */
-	if (n->apps->drained && !drained && member_alive(n->member, member_self(n->member)))
-		supervisors_each(n->apps->supervisors, n, undrain_supervisor);
+	if (n->apps->drained && !drained && member_node_is_alive(n->member, member_own_number(n->member)))
+		supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
 	n->apps->drained = drained;
 	starts_wake(n);
 }
@@ -339,23 +339,23 @@ void apps_reconcile(struct netd *n)
 		char name[APP_NAME_MAX];
 
 		object_read(obj, &v, sizeof(v));
-		objects_name(obj, name);
+		objects_key_to_name(obj, name);
 		settle_app(n, name);
-		if (v.node != member_self(n->member) ||
+		if (v.node != member_own_number(n->member) ||
 		    supervisors_connect(n->apps->supervisors, name) == 0 ||
 		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
 			continue;
 		log_notice("application %s exited while netd was down", name);
-		apps_release(n, name);
+		apps_release_name(n, name);
 	}
 	n->apps->settled = true;
 	n->apps->events->reconcile(n);
 	data_reconcile();
-	supervisors_each(n->apps->supervisors, n, undrain_supervisor);
+	supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
 	starts_wake(n);
 }
 
-void apps_leave(struct netd *n)
+void apps_leave_cluster(struct netd *n)
 {
 	if (n->apps)
 		n->apps->settled = false;
@@ -379,7 +379,7 @@ int apps_start(struct netd *n, const struct apps_events *events)
 	err = apps_cmd_start(n) ?: data_start(n);
 	if (err < 0)
 		return err;
-	return kddm_link(n->sets.apps, &app_linker, n);
+	return kddm_add_observer(n->sets.apps, &app_linker, n);
 }
 
 void apps_stop(struct netd *n)

@@ -43,12 +43,12 @@ void apps_stop(struct netd *n);
 /* Reconcile the `apps` table with the local supervisors after netd starts or rejoins the cluster. */
 void apps_reconcile(struct netd *n);
 /* Stops acting on the tables until the next apps_reconcile(), because a join replays their history. */
-void apps_leave(struct netd *n);
+void apps_leave_cluster(struct netd *n);
 /* True once apps_reconcile() has run. From then on the replicated tables can be trusted. */
-bool apps_settled(const struct netd *n);
+bool apps_are_settled(const struct netd *n);
 
 /* Release the name if this node still owns it. */
-void apps_release(struct netd *n, const char *name);
+void apps_release_name(struct netd *n, const char *name);
 /*
  * Release the name of an exited application, unless a migration is in progress or a standby already owns
  * the name.
@@ -59,36 +59,36 @@ void apps_release_ended(struct netd *n, const char *name);
  * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
  * Applies only if the application was started with `--source node` and has a cgroup.
  */
-void apps_tell_source(struct netd *n, struct supervisor *k, bool node);
+void apps_apply_source_address(struct netd *n, struct supervisor *k, bool node);
 
 /*
  * Change a local application from starting to running, retrying until the change is committed. Does nothing
  * in any other state.
  */
-void apps_publish(struct netd *n, const char *name, uint32_t pid);
+void apps_mark_running(struct netd *n, const char *name, uint32_t pid);
 
 /*
  * Tell the local supervisor, if there is one, that its migrated application is gone from `node` (0 if
  * unknown). The supervisor has no other way to find out.
  */
-void apps_lost(struct netd *n, const char *name, uint32_t node);
+void apps_report_app_lost(struct netd *n, const char *name, uint32_t node);
 
 /*
- * Like objects_app(), but matches only applications that were started on this node. Their original
+ * Like objects_read_app(), but matches only applications that were started on this node. Their original
  * supervisor stays here wherever they run. If netd does not know its own node number yet, any application
  * matches.
  */
-bool apps_started_here(struct netd *n, const char *name, struct app_value *out);
+bool apps_is_started_here(struct netd *n, const char *name, struct app_value *out);
 struct supervisors *apps_supervisors(struct apps *a);
 /* Returns true if a change of the application's weight or rules must also go to the table `kept`. */
-bool apps_keeps_changes(struct netd *n, const struct app_value *v);
+bool apps_changes_are_kept(struct netd *n, const struct app_value *v);
 
 /*
  * Returns the application's home node, whose localhost the application sees wherever it runs. This is the
  * node where it was first started, unless `ssi-run --home` named another. The string is valid as long as
  * `v`.
  */
-const char *app_home(const struct netd *n, const struct app_value *v);
+const char *app_home_node(const struct netd *n, const struct app_value *v);
 
 /*
  * Fail a request that names an unknown application. If load-balanced backends called NAME@NODE exist, the
@@ -100,7 +100,7 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name);
  * Show a one-time message to the application's user, for example a warning that it listens only on
  * loopback.
  */
-void apps_say(struct netd *n, const char *name, const char *text);
+void apps_log_to_app(struct netd *n, const char *name, const char *text);
 
 /*
  * Tell the application's user that a limit prevents load-balancing `port`. An application that has only just
@@ -110,6 +110,6 @@ void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const cha
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */
-const char *apps_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
+const char *apps_list_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
 
 #endif

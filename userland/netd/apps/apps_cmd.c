@@ -49,7 +49,7 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
 	}
 	kddm_for_each(n->sets.apps, obj)
 	{
-		objects_name(obj, other);
+		objects_key_to_name(obj, other);
 		if (len && !strncmp(other, name, len) && other[len] == '@')
 			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
 	}
@@ -85,9 +85,9 @@ json_t *app_row(struct netd *n, const char *name, const struct app_value *v, con
 		json_array_append_new(flags, json_string("shares"));
 	if (v->flags & APP_UNCERTAIN)
 		json_array_append_new(flags, json_string("uncertain-restart"));
-	return json_pack("{ss ss ss ss ss ss so}", "app", name, "node", member_name(n->member, v->node),
-			 "origin", member_name(n->member, v->caller ?: v->origin), "state", state, "user",
-			 pw ? pw->pw_name : user, "cmd", v->cmd, "flags", flags);
+	return json_pack("{ss ss ss ss ss ss so}", "app", name, "node", member_node_name(n->member, v->node),
+			 "origin", member_node_name(n->member, v->caller ?: v->origin), "state", state,
+			 "user", pw ? pw->pw_name : user, "cmd", v->cmd, "flags", flags);
 }
 
 static json_t *ports_json(struct netd *n, const char *name)
@@ -118,7 +118,7 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 	json_t *o;
 
 	object_read(obj, &v, sizeof(v));
-	objects_name(obj, name);
+	objects_key_to_name(obj, name);
 	o = app_row(n, name, &v,
 		    v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
 	json_object_update_new(o, json_pack("{si so sI}", "pid", (int)v.pid, "ports", ports_json(n, name),
@@ -129,7 +129,7 @@ json_t *app_json(struct netd *n, const struct kddm_object *obj)
 	json_object_set_new(o, "health_reason", app_health_reason(&v));
 	if (v.share)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
-	ctl_time_set(o, "since", v.since_ms);
+	ctl_set_time_field(o, "since", v.since_ms);
 	return o;
 }
 
@@ -145,7 +145,7 @@ static void listing_put(struct listing *l)
 	if (--l->pending)
 		return;
 	json_array_extend(l->apps, l->waiting);
-	ctl_ok(l->request, l->apps);
+	ctl_reply_ok(l->request, l->apps);
 	json_decref(l->waiting);
 	free(l);
 }
@@ -215,7 +215,7 @@ static json_t *hello_with_node(struct netd *n, struct supervisor *k)
 {
 	json_t *hello = json_copy(supervisor_hello(k));
 
-	json_object_set_new(hello, "node", json_string(member_self_name(n->member)));
+	json_object_set_new(hello, "node", json_string(member_own_name(n->member)));
 	return hello;
 }
 
@@ -244,7 +244,7 @@ static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, cons
 	struct app_value v = {.node = queued ? (uint16_t)queued->owner : 0};
 	json_t *request;
 
-	if (!name || (!objects_app(&n->sets, name, &v, NULL) && !queued)) {
+	if (!name || (!objects_read_app(&n->sets, name, &v, NULL) && !queued)) {
 		apps_fail_unknown(n, r, name ?: "");
 		return;
 	}
@@ -267,17 +267,17 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
  */
 static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 {
-	const uint32_t node = member_find(((struct netd *)arg)->member, field_text(args, "node"));
+	const uint32_t node = member_find_node(((struct netd *)arg)->member, field_text(args, "node"));
 	struct app_value v;
 
 	if (node)
 		ask_node(arg, r, node, "app-op",
 			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), HELLO_MS);
-	else if (apps_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
+	else if (apps_is_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
 		 !v.rules.job && v.state != APP_STARTING)
 		ctl_app_op(arg, r, args, "hello");
 	else
-		ctl_ok(r, NULL);
+		ctl_reply_ok(r, NULL);
 }
 
 static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
@@ -292,13 +292,13 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (app_history_exists(n, app))
-		app_history_answer(n, r, app, lines, json_object_get(args, "after"));
-	else if (objects_app(&n->sets, app, NULL, NULL))
+		app_history_answer_request(n, r, app, lines, json_object_get(args, "after"));
+	else if (objects_read_app(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
 	else if (job_entry(n, app))
 		apps_fail_unknown(n, r, app);
 	else
-		app_log_answer(n, r, app, lines);
+		app_log_answer_request(n, r, app, lines);
 }
 
 int apps_cmd_start(struct netd *n)
@@ -308,5 +308,5 @@ int apps_cmd_start(struct netd *n)
 	ctl_register(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
 	ctl_register(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
 	app_weight_start(n);
-	return peer_handle(n->peers, "app-op", peer_app_op, n) ?: peer_handle(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: app_history_start(n) ?: outdated_start(n);
+	return peer_register_handler(n->peers, "app-op", peer_app_op, n) ?: peer_register_handler(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: app_history_start(n) ?: outdated_start(n);
 }

@@ -40,7 +40,7 @@ json_t *starts_waiting(struct netd *n);
 void starts_wake(struct netd *n);
 
 /*
- * app_names.c: like apps_publish(), but writes `value` whatever the table holds for the application by
+ * app_names.c: like apps_mark_running(), but writes `value` whatever the table holds for the application by
  * then.
  */
 void apps_publish_as(struct netd *n, const char *name, const struct app_value *value, uint32_t pid);

@@ -28,7 +28,7 @@ static void on_node_reply(void *arg, int status, json_t *answer)
 		ctl_fail(a->request, CTL_FAILED,
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on that node", "%s", error);
 	else
-		ctl_ok(a->request, json_pack("[O]", answer));
+		ctl_reply_ok(a->request, json_pack("[O]", answer));
 	free(a);
 }
 
@@ -39,7 +39,7 @@ void ask_node(struct netd *n, struct ctl_request *r, uint32_t node, const char *
 
 	if (a) {
 		a->request = r;
-		snprintf(a->node, sizeof(a->node), "%s", member_name(n->member, node));
+		snprintf(a->node, sizeof(a->node), "%s", member_node_name(n->member, node));
 		peer_call(n->peers, node, op, request, ms, on_node_reply, a);
 	} else {
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");

@@ -34,11 +34,11 @@ const char *constraints_read(json_t *desc, struct app_rules *rules)
 
 uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char *name)
 {
-	uint32_t node = member_find(n->member, name);
+	uint32_t node = member_find_node(n->member, name);
 
 	if (!node)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
-	else if (member_witness(n->member, node))
+	else if (member_node_is_witness(n->member, node))
 		ctl_fail(r, CTL_FAILED, "choose another node",
 			 "%s is a witness and does not run applications", name);
 	else
@@ -78,25 +78,25 @@ static bool occupies(struct netd *n, const struct kddm_object *obj, const struct
 enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
 				     enum rules_occasion occasion, uint32_t node, uint64_t entry)
 {
-	const struct kddm_object *obj = *rules->apart ? kddm_first(n->sets.apps) : NULL, *own = NULL;
+	const struct kddm_object *obj = *rules->apart ? kddm_first_object(n->sets.apps) : NULL, *own = NULL;
 	struct app_value v;
 	bool rival = false;
 
-	objects_app(&n->sets, app, NULL, &own);
-	for (; obj && !rival; obj = kddm_next(n->sets.apps, obj)) {
+	objects_read_app(&n->sets, app, NULL, &own);
+	for (; obj && !rival; obj = kddm_next_object(n->sets.apps, obj)) {
 		char name[APP_NAME_MAX];
 
 		object_read(obj, &v, sizeof(v));
 		if (obj == own || strcmp(v.rules.apart, rules->apart) != 0)
 			continue;
-		objects_name(obj, name);
+		objects_key_to_name(obj, name);
 		/* One entry can have both claims. The lower name then wins. */
 		rival = occupies(n, obj, &v, node, entry ? entry - (strcmp(name, app) > 0) : UINT64_MAX);
 	}
-	return app_rules_check(rules, occasion, member_name(n->member, node), rival);
+	return app_rules_check(rules, occasion, member_node_name(n->member, node), rival);
 }
 
-json_t *constraints_error(const char *app, enum rules_verdict verdict)
+json_t *constraints_format_error(const char *app, enum rules_verdict verdict)
 {
 	char remedy[APP_NAME_MAX + 80];
 
@@ -112,12 +112,12 @@ json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, 
 	struct app_value v;
 
 	/* An application that is on the way to its --data directories was checked when it was started. */
-	if (!objects_app(&n->sets, app, &v, NULL) || *supervisor_status(k)->data_node)
+	if (!objects_read_app(&n->sets, app, &v, NULL) || *supervisor_status(k)->data_node)
 		return NULL;
 	verdict = constraints_check(n, app, &v.rules, RULES_MIGRATE, node, entry);
-	if (verdict == RULES_NOT_APART && member_drained(n->member, v.node))
+	if (verdict == RULES_NOT_APART && member_node_is_drained(n->member, v.node))
 		return NULL;
-	return constraints_error(app, verdict);
+	return constraints_format_error(app, verdict);
 }
 
 static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, bool movable)
@@ -147,8 +147,8 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 		if (v.state == APP_STARTING || !app_rules_strict(&v.rules) ||
 		    movable != (v.rules.move != RULE_MOVE_NEVER))
 			continue;
-		objects_name(obj, app);
-		node = member_name(n->member, v.node);
+		objects_key_to_name(obj, app);
+		node = member_node_name(n->member, v.node);
 		snprintf(key, sizeof(key), "%u %s", v.node, v.rules.apart);
 		verdict = app_rules_check(&v.rules, RULES_START, node, json_object_get(groups, key));
 		json_object_set_new(groups, key, json_true());
@@ -158,7 +158,7 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 }
 
 /* The first member of a group on a node keeps it, so those that cannot migrate go first. */
-void constraints_problems(struct netd *n, json_t *problems)
+void constraints_list_problems(struct netd *n, json_t *problems)
 {
 	json_t *groups = json_object();
 
@@ -178,7 +178,7 @@ struct change {
 
 static json_t *rules_row(struct netd *n, const char *app, const struct app_value *v)
 {
-	json_t *row = json_pack("{ss ss}", "app", app, "node", member_name(n->member, v->node));
+	json_t *row = json_pack("{ss ss}", "app", app, "node", member_node_name(n->member, v->node));
 	struct app_rules rules = v->rules;
 
 	rules.job = false; /* `netctl jobs` shows reservations */
@@ -188,11 +188,11 @@ static json_t *rules_row(struct netd *n, const char *app, const struct app_value
 
 static void keep_rules(struct change *c, struct kddm_batch *b)
 {
-	json_auto_t *kept = kept_get(&c->netd->sets, c->app);
+	json_auto_t *kept = kept_state_get(&c->netd->sets, c->app);
 	json_t *rules = json_copy(json_object_get(kept, "rules")) ?: json_object();
 
 	json_object_update(rules, c->rules);
-	kept_set(b, &c->netd->sets, c->app, "rules", rules);
+	kept_state_set_field(b, &c->netd->sets, c->app, "rules", rules);
 }
 
 static int change_fill(void *arg, struct kddm_batch *b)
@@ -202,7 +202,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	struct app_value v;
 	struct app_rules was;
 
-	if (!objects_app(&c->netd->sets, c->app, &v, &obj))
+	if (!objects_read_app(&c->netd->sets, c->app, &v, &obj))
 		return -ENOENT;
 	if (v.state == APP_STARTING) /* the end of the start overwrites the record */
 		return -EINPROGRESS;
@@ -215,7 +215,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	app_rules_parse(c->rules, &v.rules);
 	if (!memcmp(&was, &v.rules, sizeof(was)))
 		return KDDM_NO_CHANGE;
-	if (c->request && apps_keeps_changes(c->netd, &v))
+	if (c->request && apps_changes_are_kept(c->netd, &v))
 		keep_rules(c, b);
 	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
@@ -236,12 +236,12 @@ static void change_answer(struct change *c, int status, bool changed)
 			 c->app);
 	} else if (status && status != -ENOENT) {
 		ctl_fail_status(c->request, status, c->app);
-	} else if (!objects_app(&c->netd->sets, c->app, &v, NULL)) {
+	} else if (!objects_read_app(&c->netd->sets, c->app, &v, NULL)) {
 		apps_fail_unknown(c->netd, c->request, c->app);
 	} else {
 		row = rules_row(c->netd, c->app, &v);
 		json_object_set_new(row, "changed", json_boolean(changed));
-		ctl_ok(c->request, json_pack("[o]", row));
+		ctl_reply_ok(c->request, json_pack("[o]", row));
 	}
 }
 
@@ -271,14 +271,14 @@ static void change_begin(struct netd *n, struct ctl_request *r, const char *app,
 	kddm_write_begin(n->kddm, &write, c);
 }
 
-void constraints_settle(struct netd *n, const char *app)
+void constraints_sync_rules(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	json_t *hello = supervisor_hello(k);
 	struct app_rules copy;
 	struct app_value v;
 
-	if (!k || !objects_app(&n->sets, app, &v, NULL) || v.node != member_self(n->member) ||
+	if (!k || !objects_read_app(&n->sets, app, &v, NULL) || v.node != member_own_number(n->member) ||
 	    v.state == APP_STARTING || constraints_read(hello, &copy))
 		return;
 	if (v.rules.move == RULE_MOVE_UNSET) {
@@ -287,7 +287,7 @@ void constraints_settle(struct netd *n, const char *app)
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
 		supervisor_call(k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
-				SUPERVISOR_MS, supervisor_ignore, NULL);
+				SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 }
 
@@ -302,7 +302,7 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	struct app_value v;
 	json_t *list;
 
-	if (only && !objects_app(&n->sets, only, NULL, NULL)) {
+	if (only && !objects_read_app(&n->sets, only, NULL, NULL)) {
 		apps_fail_unknown(n, r, only);
 		return;
 	}
@@ -310,11 +310,11 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		if (!only || !strcmp(only, app))
 			json_array_append_new(list, rules_row(n, app, &v));
 	}
-	ctl_ok(r, list);
+	ctl_reply_ok(r, list);
 }
 
 static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
@@ -327,7 +327,7 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
-	else if (!objects_app(&n->sets, app, NULL, NULL))
+	else if (!objects_read_app(&n->sets, app, NULL, NULL))
 		apps_fail_unknown(n, r, app);
 	else if (constraints_nodes_exist(n, r, &rules))
 		change_begin(n, r, app, json_deep_copy(given));

@@ -35,14 +35,14 @@ bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct
 enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
 				     enum rules_occasion occasion, uint32_t node, uint64_t entry);
 /* Returns an error reply for the verdict, or NULL for RULES_ALLOW. */
-json_t *constraints_error(const char *app, enum rules_verdict verdict);
+json_t *constraints_format_error(const char *app, enum rules_verdict verdict);
 /* Combines these two for the migration of a local application. */
 json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry);
 
 /* Copies the rules of a local application to its supervisor, or back if the record has lost them. */
-void constraints_settle(struct netd *n, const char *app);
+void constraints_sync_rules(struct netd *n, const char *app);
 /* Appends a warning for `netctl status` for each application that breaks a rule on its node. */
-void constraints_problems(struct netd *n, json_t *problems);
+void constraints_list_problems(struct netd *n, json_t *problems);
 
 void constraints_start(struct netd *n);
 

@@ -67,7 +67,7 @@ static void replace_old_guard(struct netd *n)
 {
 	if (fence.old_guard > 0 && fence_party_pid(&fence.file, FENCE_GUARD) == fence.old_guard &&
 	    kill(fence.old_guard, SIGKILL) == 0)
-		later_call(n->loop, EXIT_MS, on_check, n);
+		deferred_call_schedule(n->loop, EXIT_MS, on_check, n);
 	fence.old_guard = 0;
 }
 
@@ -86,7 +86,7 @@ static bool has_other_members(struct netd *n)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && info->number != member_self(n->member))
+		if (info->state != NODE_LEFT && info->number != member_own_number(n->member))
 			return true;
 	}
 	return false;
@@ -94,7 +94,7 @@ static bool has_other_members(struct netd *n)
 
 static void publish_deadline(struct netd *n)
 {
-	const struct node_info *self = nodes_get(nodes_of(n), member_self(n->member));
+	const struct node_info *self = nodes_get(nodes_of(n), member_own_number(n->member));
 	int64_t lead_ns = member_setting_uint(n->member, "lease_ms") * MS_NS / LEAD_SHARE;
 	struct fence_record *r = fence.file.record;
 
@@ -116,9 +116,9 @@ static unsigned int watchdog_timeout_s(struct netd *n)
 	return (unsigned int)MIN(half_s, MAX(left_ms * 2 / 3 / 1000, 1));
 }
 
-void fence_lease(struct netd *n, uint64_t expiry_ns)
+void fence_publish_lease(struct netd *n, uint64_t expiry_ns)
 {
-	const struct node_info *self = nodes_get(nodes_of(n), member_self(n->member));
+	const struct node_info *self = nodes_get(nodes_of(n), member_own_number(n->member));
 	struct fence_record *r = fence.file.record;
 
 	fence.expiry_ns = expiry_ns;
@@ -136,7 +136,7 @@ void fence_lease(struct netd *n, uint64_t expiry_ns)
 	replace_old_guard(n);
 }
 
-void fence_lift(void)
+void fence_release_guard(void)
 {
 	fence.expiry_ns = 0;
 	fence_set_deadline(fence.file.record, FENCE_NO_DEADLINE);
@@ -148,10 +148,11 @@ static const char *new_owner_name(struct netd *n, const char *name)
 {
 	struct move_value m;
 	struct app_value v;
-	bool moves = objects_move(&n->sets, name, &m, NULL), known = objects_app(&n->sets, name, &v, NULL);
-	uint32_t node = name_taken_by(member_self(n->member), moves ? &m : NULL, known ? &v : NULL);
+	bool moves = objects_read_move(&n->sets, name, &m, NULL),
+	     known = objects_read_app(&n->sets, name, &v, NULL);
+	uint32_t node = name_taken_by(member_own_number(n->member), moves ? &m : NULL, known ? &v : NULL);
 
-	return node ? member_name(n->member, node) : NULL;
+	return node ? member_node_name(n->member, node) : NULL;
 }
 
 static void discard(struct netd *n, const char *name)
@@ -166,7 +167,7 @@ static void discard(struct netd *n, const char *name)
 	supervisor_call(k,
 			json_pack("{ss ss* ss}", "op", "discard", "node", new_owner_name(n, name), "why",
 				  "this node was declared dead or has left the cluster"),
-			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 /*
@@ -176,15 +177,15 @@ static void discard(struct netd *n, const char *name)
  */
 void fence_terminate_all(struct netd *n)
 {
-	fence.file.record->kill_due = app_cgroup_any();
+	fence.file.record->kill_due = app_cgroup_any_exists();
 	app_cgroup_freeze_all();
 	fence.file.record->incarnation = 0;
 	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
 	if (n->apps)
-		supervisors_each(n->apps->supervisors, n, discard);
+		supervisors_for_each(n->apps->supervisors, n, discard);
 }
 
-bool fence_terminates(const char *name)
+bool fence_is_terminating(const char *name)
 {
 	return fence.file.record->kill_due && app_cgroup_is_frozen(name);
 }
@@ -211,7 +212,7 @@ static void add_problem(json_t *list, json_t *text, const char *remedy)
 					      remedy));
 }
 
-void fence_problems(struct netd *n, json_t *list)
+void fence_list_problems(struct netd *n, json_t *list)
 {
 	const struct fence_record *r = fence.file.record;
 	int err = r->watchdog_err;
@@ -256,15 +257,15 @@ int fence_start(struct netd *n)
 	return 0;
 }
 
-void fence_booted(struct netd *n)
+void fence_on_netd_started(struct netd *n)
 {
 	struct fence_record *r = fence.file.record;
 
 	if (member_status(n->member) == MEMBER_IDLE) {
 		if (r->incarnation) /* the node's identity was deleted, and a join would reuse the incarnation */
 			fence_terminate_all(n);
-		fence_lift();
-	} else if (fence.is_first && app_cgroup_any()) {
+		fence_release_guard();
+	} else if (fence.is_first && app_cgroup_any_exists()) {
 		fence_set_deadline(r, monotonic_ns() + UPGRADE_MS * MS_NS);
 		ensure_guard(n);
 	}

@@ -16,22 +16,22 @@ struct netd;
 /* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
 int fence_start(struct netd *n);
 /* Call once it is known whether this node belongs to a cluster. */
-void fence_booted(struct netd *n);
+void fence_on_netd_started(struct netd *n);
 void fence_stop(void);
 
 /* The lease now expires at `expiry_ns` (CLOCK_MONOTONIC), or was given up if that is 0. */
-void fence_lease(struct netd *n, uint64_t expiry_ns);
+void fence_publish_lease(struct netd *n, uint64_t expiry_ns);
 /*
  * Terminates all local applications after this node was declared dead or has left. Other nodes may have
  * replaced them, so they do not run again, even if this node gets a new lease at once.
  */
 void fence_terminate_all(struct netd *n);
 /* True if the application belongs to an ended incarnation, and its processes may still exist. */
-bool fence_terminates(const char *name);
+bool fence_is_terminating(const char *name);
 /* This node is no longer a member, so ssi-fence can exit. */
-void fence_lift(void);
+void fence_release_guard(void);
 
 /* Adds to the problem list of `status`. */
-void fence_problems(struct netd *n, json_t *list);
+void fence_list_problems(struct netd *n, json_t *list);
 
 #endif

@@ -29,7 +29,7 @@ struct freeze {
 
 static bool is_paused(struct supervisor *k)
 {
-	return supervisor_state(k) == SUPERVISOR_PAUSED;
+	return supervisor_state(k) == SUPERVISOR_FROZEN_BY_USER;
 }
 
 static void freeze_end(struct freeze *f, json_t *answer)
@@ -43,7 +43,7 @@ static void freeze_end(struct freeze *f, json_t *answer)
 
 static json_t *freeze_answer(struct netd *n, const char *app, bool frozen, bool changed)
 {
-	return json_pack("{s:s s:s s:s s:b}", "app", app, "node", member_self_name(n->member), "state",
+	return json_pack("{s:s s:s s:s s:b}", "app", app, "node", member_own_name(n->member), "state",
 			 frozen ? "frozen" : "running", "changed", changed);
 }
 
@@ -62,7 +62,7 @@ static int freeze_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (!k || !objects_app(&n->sets, f->app, &v, &obj) || v.node != member_self(n->member))
+	if (!k || !objects_read_app(&n->sets, f->app, &v, &obj) || v.node != member_own_number(n->member))
 		return -ESRCH;
 	if (!(v.flags & APP_FROZEN) == !is_paused(k))
 		return KDDM_NO_CHANGE;
@@ -95,13 +95,13 @@ static void freeze_write(struct freeze *f)
 	kddm_write_begin(f->netd->kddm, &write, f);
 }
 
-void freeze_settle(struct netd *n, const char *name)
+void freeze_reconcile_state(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
 	struct app_value v;
 	struct freeze *f;
 
-	if (!k || !objects_app(&n->sets, name, &v, NULL) || v.node != member_self(n->member) ||
+	if (!k || !objects_read_app(&n->sets, name, &v, NULL) || v.node != member_own_number(n->member) ||
 	    !(v.flags & APP_FROZEN) == !is_paused(k) || !(f = calloc(1, sizeof(*f))))
 		return;
 	f->netd = n;
@@ -126,7 +126,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 static json_t *freeze_refuse(struct netd *n, const char *app, struct app_value *v)
 {
-	if (!objects_app(&n->sets, app, v, NULL) || v->node != member_self(n->member) ||
+	if (!objects_read_app(&n->sets, app, v, NULL) || v->node != member_own_number(n->member) ||
 	    !supervisors_find(apps_supervisors(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
@@ -181,7 +181,7 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
 		apps_fail_unknown(n, r, app);
 		return;
 	}
@@ -198,9 +198,9 @@ static void ctl_thaw(void *arg, struct ctl_request *r, json_t *args)
 	freeze_or_thaw(arg, r, args, false);
 }
 
-int freeze_start(struct netd *n)
+int freeze_commands_start(struct netd *n)
 {
 	ctl_register(n->ctl, "freeze", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_freeze, n);
 	ctl_register(n->ctl, "thaw", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_thaw, n);
-	return peer_handle(n->peers, "app-freeze", peer_freeze, n);
+	return peer_register_handler(n->peers, "app-freeze", peer_freeze, n);
 }

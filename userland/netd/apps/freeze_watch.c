@@ -250,7 +250,7 @@ static bool cluster_has_quorum(struct netd *n)
 {
 	struct member_cluster c;
 
-	member_cluster(n->member, &c);
+	member_describe_cluster(n->member, &c);
 	return c.quorum && !c.leaderless;
 }
 
@@ -283,7 +283,7 @@ static void add_local_pauses(struct netd *n, json_t *list)
 		if (ms >= SHOWN_MS && p->what != FREEZE_NONE)
 			json_array_append_new(list,
 					      json_pack("{ss ss ss sI ss ss}", "app", p->app, "node",
-							member_self_name(n->member), "for", names[p->what],
+							member_own_name(n->member), "for", names[p->what],
 							"ms", (json_int_t)ms, "until", p->until, "remedy",
 							freeze_watch_remedy(p, remedy, sizeof(remedy))));
 	}
@@ -292,7 +292,7 @@ static void add_local_pauses(struct netd *n, json_t *list)
 /* Report a migration between other nodes, based on its record. */
 static void add_move(struct netd *n, const char *app, const struct move_value *m, json_t *list)
 {
-	const char *src = member_name(n->member, m->src), *dst = member_name(n->member, m->dst);
+	const char *src = member_node_name(n->member, m->src), *dst = member_node_name(n->member, m->dst);
 	uint64_t now = datapath_unix_ms();
 	bool flipped = m->step == MOVE_FLIPPED;
 	char until[200], remedy[200];
@@ -319,7 +319,7 @@ json_t *freeze_watch_list(struct netd *n)
 		char app[APP_NAME_MAX];
 		struct move_value m;
 
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		object_read(obj, &m, sizeof(m));
 		add_move(n, app, &m, list);
 	}

@@ -111,7 +111,8 @@ static bool has_all_local_apps(struct netd *n, json_t *scanned)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node == member_self(n->member) && !json_object_getn(scanned, obj->key, obj->key_len))
+		if (v.node == member_own_number(n->member) &&
+		    !json_object_getn(scanned, obj->key, obj->key_len))
 			return false;
 	}
 	return true;
@@ -174,7 +175,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node == member_self(n->member))
+		if (v.node == member_own_number(n->member))
 			json_object_setn_new(l->apps, obj->key, obj->key_len, json_array());
 	}
 	current_scan = l;
@@ -225,5 +226,5 @@ void outdated_ask(struct netd *n, json_t *apps, unsigned int ms, outdated_fn *do
 
 int outdated_start(struct netd *n)
 {
-	return peer_handle(n->peers, "apps-outdated", peer_outdated, n);
+	return peer_register_handler(n->peers, "apps-outdated", peer_outdated, n);
 }

@@ -90,11 +90,11 @@ static const char *restarts_key(char key[32], uint32_t node)
 	return key;
 }
 
-const char *apps_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
+const char *apps_list_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
 {
 	char key[32];
 
-	return member_conf(n->member, restarts_key(key, node), names, APPS_WAITING_SIZE) &&
+	return member_get_setting(n->member, restarts_key(key, node), names, APPS_WAITING_SIZE) &&
 			       strcmp(names, NO_RESTARTS)
 		       ? names
 		       : NULL;
@@ -112,20 +112,20 @@ static void on_restarts_published(void *arg, const struct member_error *error)
 static void publish_restarts(struct netd *n)
 {
 	char names[APPS_WAITING_SIZE] = "", old[APPS_WAITING_SIZE], key[32];
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 	size_t len = 0;
 
-	if (!apps_settled(n) || !self || n->apps->publishing)
+	if (!apps_are_settled(n) || !self || n->apps->publishing)
 		return;
-	for (struct start *s = n->apps->starts; s && member_drained(n->member, self); s = s->next)
+	for (struct start *s = n->apps->starts; s && member_node_is_drained(n->member, self); s = s->next)
 		if (s->restart && s->state == START_WAITS && len + strlen(s->name) + 2 < sizeof(names))
 			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "",
 						s->name);
-	if (!strcmp(names, apps_waiting_restarts(n, self, old) ?: ""))
+	if (!strcmp(names, apps_list_waiting_restarts(n, self, old) ?: ""))
 		return;
 	n->apps->publishing = true;
-	member_conf_set(n->member, restarts_key(key, self), len ? names : NO_RESTARTS, on_restarts_published,
-			n);
+	member_set_setting(n->member, restarts_key(key, self), len ? names : NO_RESTARTS,
+			   on_restarts_published, n);
 }
 
 /* ---- ending a start ---- */
@@ -154,14 +154,15 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 	struct start *s = arg;
 
 	if (status < 0 || error) {
-		apps_release(s->netd, s->name);
+		apps_release_name(s->netd, s->name);
 		start_fail(s, CTL_FAILED, NULL, answer_why(status, error));
 		return;
 	}
-	s->value.modes = app_modes(ok);
+	s->value.modes = app_localhost_modes_from_hello(ok);
 	apps_publish_as(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
-	ctl_ok(s->request, json_pack("[{ssss}]", "app", s->name, "node",
-				     member_name(s->netd->member, member_self(s->netd->member))));
+	ctl_reply_ok(s->request,
+		     json_pack("[{ssss}]", "app", s->name, "node",
+			       member_node_name(s->netd->member, member_own_number(s->netd->member))));
 	start_free(s);
 }
 
@@ -180,10 +181,10 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 /* In the mode auto, a standby or a restart waits for its home node's sockets only if that node is up. */
 static json_t *home_up(const struct start *s)
 {
-	uint32_t home = member_find(s->netd->member, s->value.home);
+	uint32_t home = member_find_node(s->netd->member, s->value.home);
 
 	return localhost_mode(s->netd) == STREAMS_AUTO
-		       ? json_boolean(home && member_alive(s->netd->member, home))
+		       ? json_boolean(home && member_node_is_alive(s->netd->member, home))
 		       : NULL;
 }
 
@@ -197,13 +198,13 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 	struct start *s = arg;
 
 	if (error) {
-		apps_release(s->netd, s->name);
+		apps_release_name(s->netd, s->name);
 		start_fail(s, CTL_FAILED, field_string(error, "remedy"), field_text(error, "error"));
 		return;
 	}
 	if (data_node && !s->takes_data_node &&
 	    strcmp(data_node, supervisor_status(start_supervisor(s))->data_node) != 0) {
-		apps_release(s->netd, s->name);
+		apps_release_name(s->netd, s->name);
 		start_fail(
 			s, CTL_FAILED, "start it with the current ssi-run",
 			"an ssi-run of an earlier release would use the wrong copy of the data directories");
@@ -212,7 +213,7 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
 			      json_pack("{ss ss* ss ss sb so* sb sb}", "op", "go", "data_node", data_node,
-					"node", member_self_name(s->netd->member), "home", s->value.home,
+					"node", member_own_name(s->netd->member), "home", s->value.home,
 					"streams", s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW,
 					"home_up", home_up(s), "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
@@ -227,14 +228,15 @@ static void start_has_volume(void *arg, json_t *error)
 	if (error)
 		start_launch(s, NULL, error);
 	else
-		data_claim(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch, s);
+		data_claim_directories(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch,
+				       s);
 }
 
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
 
-	apps_tell_source(s->netd, start_supervisor(s), true);
+	apps_apply_source_address(s->netd, start_supervisor(s), true);
 	if (status < 0 || error) {
 		on_start_reply(s, status, ok, error);
 		return;
@@ -256,14 +258,15 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
 	const struct supervisor *k = start_supervisor(s);
-	const char *data_node = data_node_of(n, s->name, supervisor_hello(k))
+	const char *data_node = data_find_current_node(n, s->name, supervisor_hello(k))
 					?: supervisor_status(k)->data_node;
 
 	if (s->again)
 		return RULES_ALLOW;
-	return constraints_check(
-		n, s->name, &s->value.rules, RULES_START,
-		(*data_node ? member_find(n->member, data_node) : 0) ?: member_self(n->member), entry);
+	return constraints_check(n, s->name, &s->value.rules, RULES_START,
+				 (*data_node ? member_find_node(n->member, data_node) : 0)
+					 ?: member_own_number(n->member),
+				 entry);
 }
 
 static void start_forbid(struct start *s, enum rules_verdict verdict)
@@ -286,7 +289,7 @@ static bool standby_yields(struct start *s)
 {
 	uint64_t now = uv_now(s->netd->loop);
 
-	if (objects_app(&s->netd->sets, s->name, NULL, NULL))
+	if (objects_read_app(&s->netd->sets, s->name, NULL, NULL))
 		return false;
 	s->yield_until_ms = s->yield_until_ms ?: now + YIELD_MS;
 	if (now >= s->yield_until_ms)
@@ -301,8 +304,8 @@ static const char *name_owner(struct start *s)
 {
 	struct app_value v;
 
-	return objects_app(&s->netd->sets, s->name, &v, NULL) ? member_name(s->netd->member, v.node)
-							      : "another node";
+	return objects_read_app(&s->netd->sets, s->name, &v, NULL) ? member_node_name(s->netd->member, v.node)
+								   : "another node";
 }
 
 /*
@@ -313,8 +316,8 @@ static void inherit_home(struct start *s)
 {
 	struct app_value v;
 
-	if (!s->homed && objects_app(&s->netd->sets, s->name, &v, NULL))
-		snprintf(s->value.home, sizeof(s->value.home), "%s", app_home(s->netd, &v));
+	if (!s->homed && objects_read_app(&s->netd->sets, s->name, &v, NULL))
+		snprintf(s->value.home, sizeof(s->value.home), "%s", app_home_node(s->netd, &v));
 }
 
 static void start_refuse(struct start *s, int status)
@@ -338,8 +341,8 @@ static struct start_claim claim_facts(struct start *s, int status)
 
 	if (status != -EEXIST)
 		return c;
-	c.ours = objects_app(&s->netd->sets, s->name, &v, NULL) && v.node == member_self(s->netd->member) &&
-		 v.state == APP_STARTING;
+	c.ours = objects_read_app(&s->netd->sets, s->name, &v, NULL) &&
+		 v.node == member_own_number(s->netd->member) && v.state == APP_STARTING;
 	c.supervised = !s->restart && supervisors_find(s->netd->apps->supervisors, s->name);
 	return c;
 }
@@ -352,12 +355,12 @@ static void restart_meets_name(struct start *s)
 {
 	struct app_value v;
 
-	if (!objects_app(&s->netd->sets, s->name, &v, NULL))
+	if (!objects_read_app(&s->netd->sets, s->name, &v, NULL))
 		return;
-	if (v.node != member_self(s->netd->member))
+	if (v.node != member_own_number(s->netd->member))
 		start_refuse(s, -EEXIST);
 	else if (v.state == APP_RUNNING)
-		apps_release(s->netd, s->name);
+		apps_release_name(s->netd, s->name);
 }
 
 static void start_claimed(void *arg, const struct kddm_result *result)
@@ -370,7 +373,7 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 	switch (start_step(s, start_answer(&c))) {
 	case START_PREPARES:
 		if (!is_standby(s) && rules_verdict(s, result->index) == RULES_NOT_APART) {
-			apps_release(s->netd, s->name);
+			apps_release_name(s->netd, s->name);
 			start_forbid(s, RULES_NOT_APART);
 			break;
 		}
@@ -389,7 +392,7 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 		 * the start and frees `s`.
 		 */
 		if (was == START_CLAIMS && status == -EEXIST)
-			ctl_event(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
+			ctl_send_event(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
 		break;
 	default:
 		if (was == START_CLAIM_ABANDONED)
@@ -410,28 +413,28 @@ static void start_claim(struct start *s)
 		return;
 	}
 	if ((verdict != RULES_ALLOW ||
-	     (is_standby(s) && links_cut_off(n->datapath, member_self(n->member)))) &&
+	     (is_standby(s) && links_cut_off_vips(n->datapath, member_own_number(n->member)))) &&
 	    standby_yields(s)) {
 		start_step(s, START_POSTPONED);
 		return;
 	}
-	if (may_wait(s) && member_refuses_apps(n->member, member_self(n->member))) {
+	if (may_wait(s) && member_refuses_apps(n->member, member_own_number(n->member))) {
 		bool tell = s->restart && s->state == START_AWAITS_HELLO;
 
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
 		publish_restarts(n);
 		if (tell) /* this may free `s`, as in start_claimed() */
-			ctl_event(s->request, json_pack("{sb}", "drained", 1));
+			ctl_send_event(s->request, json_pack("{sb}", "drained", 1));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
-	s->value.node = (uint16_t)member_self(n->member);
+	s->value.node = (uint16_t)member_own_number(n->member);
 	s->value.origin = s->value.origin ?: s->value.node;
 	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
-		snprintf(s->value.home, sizeof(s->value.home), "%s", member_self_name(n->member));
-	if (!b || kddm_grab(b, n->sets.apps, s->name, strlen(s->name), &s->value, sizeof(s->value),
-			    KDDM_ABSENT, s->value.node) < 0) {
+		snprintf(s->value.home, sizeof(s->value.home), "%s", member_own_name(n->member));
+	if (!b || kddm_grab_object(b, n->sets.apps, s->name, strlen(s->name), &s->value, sizeof(s->value),
+				   KDDM_ABSENT, s->value.node) < 0) {
 		if (b)
 			kddm_batch_free(b);
 		start_fail(s, CTL_FAILED, NULL, "out of memory");
@@ -474,7 +477,7 @@ void starts_facts(struct netd *n, const char *name, struct name_facts *f)
 	f->waits = s->state == START_WAITS;
 	/* The table may show the grant before the result of the claim arrives. */
 	f->has = start_has_name(s->state) ||
-		 (objects_app(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
+		 (objects_read_app(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
 }
 
 void starts_granted(struct netd *n, const char *name)
@@ -508,7 +511,7 @@ json_t *starts_waiting(struct netd *n)
 	for (struct start *s = n->apps->starts; s; s = s->next) {
 		struct app_value v = s->value;
 
-		v.node = v.origin = (uint16_t)member_self(n->member);
+		v.node = v.origin = (uint16_t)member_own_number(n->member);
 		if (s->state == START_WAITS || s->state == START_CLAIMS_AGAIN)
 			json_array_append_new(list, app_row(n, s->name, &v, "waiting"));
 	}
@@ -531,8 +534,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 {
 	const struct start_facts f = {
 		.standby = standby,
-		.witness = member_witness(n->member, member_self(n->member)),
-		.drained = !carrier && member_refuses_apps(n->member, member_self(n->member)),
+		.witness = member_node_is_witness(n->member, member_own_number(n->member)),
+		.drained = !carrier && member_refuses_apps(n->member, member_own_number(n->member)),
 		.pending = start_find(n, name),
 	};
 
@@ -564,8 +567,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 /* A job or service was checked when it was submitted, and a waiting standby before netd restarted. */
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
-	return apps_settled(n) && !rules->job && !field_true(args, "service") && !field_true(args, "again") &&
-	       !field_true(args, "waited") && !field_true(args, "carrier") &&
+	return apps_are_settled(n) && !rules->job && !field_true(args, "service") &&
+	       !field_true(args, "again") && !field_true(args, "waited") && !field_true(args, "carrier") &&
 	       !constraints_nodes_exist(n, r, rules);
 }
 
@@ -603,7 +606,7 @@ static const char *backend_origin(struct netd *n, const char *name, bool again)
 {
 	const char *at = strchr(name, '@');
 
-	return again && at ? at + 1 : member_self_name(n->member);
+	return again && at ? at + 1 : member_own_name(n->member);
 }
 
 static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
@@ -657,10 +660,11 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
 		      (by_client ? APP_CLIENT : 0) | (service ? APP_SERVICE : 0);
 	value.share = (uint16_t)share;
-	value.caller = (uint16_t)member_find(n->member, field_text(args, "origin"));
+	value.caller = (uint16_t)member_find_node(n->member, field_text(args, "origin"));
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
-		value.origin = (uint16_t)member_find(n->member, backend_origin(n, name, again || service));
+		value.origin =
+			(uint16_t)member_find_node(n->member, backend_origin(n, name, again || service));
 	if (share && checked) /* no clients until a check passes */
 		value.flags |= APP_FAILING;
 	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
@@ -687,7 +691,7 @@ static void start_when_loaded(void *arg, struct ctl_request *r, json_t *args)
 	struct early_start *e = must(malloc(sizeof(*e)));
 
 	*e = (struct early_start){arg, r, json_incref(args)};
-	if (!datapath_loading(e->netd->datapath, continue_start, e))
+	if (!datapath_is_loading(e->netd->datapath, continue_start, e))
 		continue_start(e);
 }
 

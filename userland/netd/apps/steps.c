@@ -74,7 +74,7 @@ static void on_reply_timeout(void *arg)
 	struct steps *s = arg;
 
 	s->timer = NULL;
-	steps_answer(s, -ETIMEDOUT, NULL, NULL);
+	steps_resume_with_answer(s, -ETIMEDOUT, NULL, NULL);
 }
 
 /* ---- replies ---- */
@@ -88,7 +88,7 @@ static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 	if (status < 0 || error)
 		then = step->failed ? step->failed(s->arg, status, error) : STEP_FAILS;
 	if (then == STEP_AGAIN)
-		return steps_later(s);
+		return steps_resume_later(s);
 	if (then != STEP_CONTINUES) {
 		s->way->fail(s->arg, step->what, status, error);
 		return false;
@@ -100,12 +100,12 @@ static bool handle_reply(struct steps *s, int status, json_t *ok, json_t *error)
 	return begin(s);
 }
 
-void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
+void steps_resume_with_answer(struct steps *s, int status, json_t *ok, json_t *error)
 {
 	const struct steps_sequence *way = s->way;
 	void *arg = s->arg;
 
-	later_cancel(&s->timer);
+	deferred_call_cancel(&s->timer);
 	if (!s->netd->apps)
 		return; /* netd is shutting down */
 	if (is_over(s) || !handle_reply(s, status, ok, error))
@@ -114,10 +114,10 @@ void steps_answer(struct steps *s, int status, json_t *ok, json_t *error)
 
 static void supervisor_answered(void *arg, int status, json_t *ok, json_t *error)
 {
-	steps_answer(arg, status, ok, error);
+	steps_resume_with_answer(arg, status, ok, error);
 }
 
-bool steps_supervisor_fd(struct steps *s, json_t *request, int fd, unsigned int ms)
+bool steps_call_supervisor_with_fd(struct steps *s, json_t *request, int fd, unsigned int ms)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(s->netd->apps), s->app);
 
@@ -125,24 +125,24 @@ bool steps_supervisor_fd(struct steps *s, json_t *request, int fd, unsigned int 
 		supervisor_call(k, request, fd, ms, supervisor_answered, s);
 	} else {
 		json_decref(request);
-		steps_answer(s, -ENOTCONN, NULL, NULL);
+		steps_resume_with_answer(s, -ENOTCONN, NULL, NULL);
 	}
 	return true;
 }
 
-bool steps_supervisor(struct steps *s, json_t *request, unsigned int ms)
+bool steps_call_supervisor(struct steps *s, json_t *request, unsigned int ms)
 {
-	return steps_supervisor_fd(s, request, -1, ms);
+	return steps_call_supervisor_with_fd(s, request, -1, ms);
 }
 
 static void peer_answered(void *arg, int status, json_t *answer)
 {
 	bool failed = json_object_get(answer, "error");
 
-	steps_answer(arg, status, failed ? NULL : answer, failed ? answer : NULL);
+	steps_resume_with_answer(arg, status, failed ? NULL : answer, failed ? answer : NULL);
 }
 
-bool steps_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms)
+bool steps_call_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms)
 {
 	peer_call(s->netd->peers, node, op, request, ms, peer_answered, s);
 	json_decref(request);
@@ -154,10 +154,10 @@ static void submitted(void *arg, const struct kddm_result *result)
 	struct steps *s = arg;
 
 	s->entry = result->index;
-	steps_answer(s, kddm_result_error(result), NULL, NULL);
+	steps_resume_with_answer(s, kddm_result_error(result), NULL, NULL);
 }
 
-bool steps_submit(struct steps *s, struct kddm_batch *b, int err)
+bool steps_submit_batch(struct steps *s, struct kddm_batch *b, int err)
 {
 	if (err >= 0) {
 		kddm_submit(b, submitted, s);
@@ -165,16 +165,16 @@ bool steps_submit(struct steps *s, struct kddm_batch *b, int err)
 	}
 	if (b)
 		kddm_batch_free(b);
-	steps_answer(s, err, NULL, NULL);
+	steps_resume_with_answer(s, err, NULL, NULL);
 	return true;
 }
 
 static void applied(void *arg, int status)
 {
-	steps_answer(arg, status, NULL, NULL);
+	steps_resume_with_answer(arg, status, NULL, NULL);
 }
 
-bool steps_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms)
+bool steps_await_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms)
 {
 	kddm_wait_applied(s->netd->kddm, s->entry, nodes, n, ms, applied, s);
 	return true;
@@ -203,15 +203,15 @@ static void on_work_done(uv_work_t *work, int status)
 	int err = status < 0 ? status : job->err;
 
 	free(job);
-	steps_answer(s, err, NULL, NULL);
+	steps_resume_with_answer(s, err, NULL, NULL);
 }
 
-bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg)
+bool steps_run_in_thread(struct steps *s, int (*fn)(void *arg), void *arg)
 {
 	struct steps_job *job = malloc(sizeof(*job));
 
 	if (!job) {
-		steps_answer(s, -ENOMEM, NULL, NULL);
+		steps_resume_with_answer(s, -ENOMEM, NULL, NULL);
 		return true;
 	}
 	*job = (struct steps_job){.work.data = job, .steps = s, .fn = fn, .arg = arg};
@@ -220,14 +220,14 @@ bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg)
 	return true;
 }
 
-bool steps_later(struct steps *s)
+bool steps_resume_later(struct steps *s)
 {
-	s->timer = later_call(s->netd->loop, s->way->steps[s->at]->again_ms, on_retry_timer, s);
+	s->timer = deferred_call_schedule(s->netd->loop, s->way->steps[s->at]->again_ms, on_retry_timer, s);
 	return true;
 }
 
 bool steps_await(struct steps *s, unsigned int ms)
 {
-	s->timer = later_call(s->netd->loop, ms, on_reply_timeout, s);
+	s->timer = deferred_call_schedule(s->netd->loop, ms, on_reply_timeout, s);
 	return true;
 }

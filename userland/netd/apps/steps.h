@@ -94,25 +94,25 @@ void steps_run(struct steps *s, const struct steps_sequence *way);
  */
 
 /* Send a request to the supervisor. All of these functions steal the reference to `request`. */
-bool steps_supervisor(struct steps *s, json_t *request, unsigned int ms);
+bool steps_call_supervisor(struct steps *s, json_t *request, unsigned int ms);
 /* Also passes `fd`, which the caller still owns. */
-bool steps_supervisor_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
-bool steps_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms);
+bool steps_call_supervisor_with_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
+bool steps_call_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms);
 /*
  * Submit a batch. If `err` is negative, building the batch failed (`b` may be NULL) and `err` becomes the
  * step's result.
  */
-bool steps_submit(struct steps *s, struct kddm_batch *b, int err);
+bool steps_submit_batch(struct steps *s, struct kddm_batch *b, int err);
 /* Wait until the given nodes, or all nodes if `n` is 0, have applied the last submitted batch. */
-bool steps_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms);
+bool steps_await_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms);
 /* Run fn() in a worker thread, which has exclusive use of `arg` meanwhile. fn() returns 0 or -errno. */
-bool steps_work(struct steps *s, int (*fn)(void *arg), void *arg);
+bool steps_run_in_thread(struct steps *s, int (*fn)(void *arg), void *arg);
 /* Run the current step again after again_ms. */
-bool steps_later(struct steps *s);
-/* Wait up to `ms` for a call to steps_answer(). */
+bool steps_resume_later(struct steps *s);
+/* Wait up to `ms` for a call to steps_resume_with_answer(). */
 bool steps_await(struct steps *s, unsigned int ms);
 
 /* Deliver the reply to a request that the step issued by other means. `ok` and `error` are borrowed. */
-void steps_answer(struct steps *s, int status, json_t *ok, json_t *error);
+void steps_resume_with_answer(struct steps *s, int status, json_t *ok, json_t *error);
 
 #endif

@@ -147,7 +147,8 @@ struct supervisor *supervisors_find(struct supervisors *ks, const char *name)
 	return k && (*k)->hello ? *k : NULL;
 }
 
-void supervisors_each(struct supervisors *ks, struct netd *n, void (*fn)(struct netd *n, const char *name))
+void supervisors_for_each(struct supervisors *ks, struct netd *n,
+			  void (*fn)(struct netd *n, const char *name))
 {
 	for (struct supervisor *k = LIST_FIRST(&ks->list), *next; k; k = next) {
 		next = LIST_NEXT(k, link);
@@ -248,7 +249,7 @@ void supervisor_signal(struct supervisor *k, int sig)
 		kill(peer.pid, sig);
 }
 
-void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error)
+void supervisor_ignore_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 }
 

@@ -45,7 +45,8 @@ void supervisors_stop(struct supervisors *ks);
 int supervisors_connect(struct supervisors *ks, const char *name);
 struct supervisor *supervisors_find(struct supervisors *ks, const char *name);
 
-void supervisors_each(struct supervisors *ks, struct netd *n, void (*fn)(struct netd *n, const char *name));
+void supervisors_for_each(struct supervisors *ks, struct netd *n,
+			  void (*fn)(struct netd *n, const char *name));
 
 /*
  * Start a supervisor that waits for the images of an application. `desc` is the hello of the source's
@@ -102,7 +103,7 @@ typedef void supervisor_done_fn(void *arg, int status, json_t *ok, json_t *error
  */
 void supervisor_signal(struct supervisor *k, int sig);
 /* A `done` callback for requests whose reply is irrelevant. */
-void supervisor_ignore(void *arg, int status, json_t *ok, json_t *error);
+void supervisor_ignore_reply(void *arg, int status, json_t *ok, json_t *error);
 /* Send `request` (stolen) to the supervisor, with `fd` unless it is -1. The caller still owns `fd`. */
 void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
 		     supervisor_done_fn *done, void *arg);

@@ -16,7 +16,7 @@ void underway_begin(struct underway *u, enum underway_what what, const char *app
 	u->app = app;
 	u->next = all;
 	all = u;
-	losses_begin(app);
+	packet_losses_begin(app);
 }
 
 void underway_end(struct underway *u)

@@ -50,7 +50,7 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and an absolute directory path are required");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
 		apps_fail_unknown(n, r, app);
 		return;
 	}
@@ -73,7 +73,7 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	struct app_value v;
 	char why[256];
 
-	if (!objects_app(&n->sets, app, &v, NULL) || v.node != member_self(n->member))
+	if (!objects_read_app(&n->sets, app, &v, NULL) || v.node != member_own_number(n->member))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
@@ -91,14 +91,15 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 				    "another checkpoint of the application is in progress");
 	if (claims_has_reuseport_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
-	return constraints_error(app, app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
+	return constraints_format_error(app, app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
 }
 
 static bool agree_on_fastpath(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return c->then == THEN_KEEPS && move_fastpath_agree(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
+	return c->then == THEN_KEEPS &&
+	       move_fastpath_negotiate(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
 }
 
 static const struct step checkpoint_fastpath = {.begin = agree_on_fastpath};
@@ -128,7 +129,7 @@ static const struct step *const steps[] = {
 	NULL,
 };
 
-static const struct steps_sequence checkpoint_sequence = {steps, checkpoint_done, checkpoint_step_failed};
+static const struct steps_sequence checkpoint_sequence = {steps, checkpoint_finish, checkpoint_step_failed};
 
 static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
@@ -166,5 +167,5 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 int checkpoint_start(struct netd *n)
 {
 	ctl_register(n->ctl, "checkpoint", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_checkpoint, n);
-	return peer_handle(n->peers, "checkpoint-run", peer_checkpoint, n);
+	return peer_register_handler(n->peers, "checkpoint-run", peer_checkpoint, n);
 }

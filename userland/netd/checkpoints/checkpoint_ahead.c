@@ -21,7 +21,8 @@ static bool request_place(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir), SUPERVISOR_MS);
+	return steps_call_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir),
+				     SUPERVISOR_MS);
 }
 
 static bool on_place_reply(void *arg, json_t *answer)
@@ -41,7 +42,8 @@ static bool request_check(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1), MOVE_CHECK_MS);
+	return steps_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1),
+				     MOVE_CHECK_MS);
 }
 
 static bool on_check_reply(void *arg, json_t *answer)
@@ -68,7 +70,7 @@ static bool request_share(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return steps_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
+	return steps_call_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
 }
 
 static bool on_share_reply(void *arg, json_t *answer)
@@ -93,13 +95,13 @@ static bool request_predump(void *arg)
 	json_t *request;
 
 	if (c->then != THEN_RUNS || !field_true(c->shared, "links") ||
-	    (!tracks && !supervisor_status(checkpoint_supervisor(c))->data))
+	    (!tracks && !supervisor_status(checkpoint_find_supervisor(c))->data))
 		return false;
 	request = checkpoint_request(c, "round");
 	json_object_set_new(request, "keep", json_true());
 	json_object_set_new(request, "memory", json_boolean(tracks));
 	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(c->netd)));
-	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
+	return steps_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 static bool on_predump_done(void *arg, json_t *answer)
@@ -128,8 +130,8 @@ static bool send_notice(void *arg)
 	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
 	if (field_int(c->checked, "notices") <= 0)
 		return false;
-	request = move_notice_request(c->netd, "saving", member_self(c->netd->member), &ms);
-	return steps_supervisor(&c->steps, request, ms);
+	request = move_notice_request(c->netd, "saving", member_own_number(c->netd->member), &ms);
+	return steps_call_supervisor(&c->steps, request, ms);
 }
 
 /* A missing reply does not abort the checkpoint. */

@@ -42,12 +42,12 @@ static int read_program(void *arg)
 static bool start_file_scan(void *arg)
 {
 	struct checkpoint *c = arg;
-	json_t *hello = supervisor_hello(checkpoint_supervisor(c));
+	json_t *hello = supervisor_hello(checkpoint_find_supervisor(c));
 
 	c->data = json_deep_copy(json_object_get(hello, "data"));
 	c->image = json_deep_copy(json_object_get(json_object_get(hello, "image"), "file"));
 	c->contents = move_contents_select(json_object_get(c->checked, "files"));
-	return steps_work(&c->steps, read_program, c);
+	return steps_run_in_thread(&c->steps, read_program, c);
 }
 
 static bool on_files_scanned(void *arg, json_t *answer)
@@ -82,7 +82,7 @@ static bool start_file_copy(void *arg)
 	for (size_t i = 0; i < c->program.n; i++)
 		bytes += c->program.list[i].size;
 	freeze_watch_until(c->pause, bytes * FREEZE_DISK_FACTOR, "the executables and libraries are copied");
-	return steps_work(&c->steps, copy_program, c);
+	return steps_run_in_thread(&c->steps, copy_program, c);
 }
 
 static bool on_files_copied(void *arg, json_t *answer)

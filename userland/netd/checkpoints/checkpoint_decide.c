@@ -6,7 +6,7 @@
 
 /* ---- checkpoint ---- */
 
-bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_state to)
+bool checkpoint_transition_is_valid(enum checkpoint_state from, enum checkpoint_state to)
 {
 	static const unsigned int next[] = {
 		[CHECKPOINT_INSPECTS] = TO(CHECKPOINT_NOTIFIES) | TO(CHECKPOINT_ENDED),
@@ -26,7 +26,7 @@ bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_sta
 	return next[from] & TO(to);
 }
 
-enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_then then)
+enum checkpoint_state checkpoint_state_after_failure(enum checkpoint_state s, enum checkpoint_then then)
 {
 	switch (s) {
 	case CHECKPOINT_NOTIFIES:
@@ -45,7 +45,7 @@ enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_
 
 /* ---- restore ---- */
 
-bool restart_transition_valid(enum restart_state from, enum restart_state to)
+bool restart_transition_is_valid(enum restart_state from, enum restart_state to)
 {
 	return to == from + 1 || (to == RESTART_ENDED && from != RESTART_ENDED);
 }

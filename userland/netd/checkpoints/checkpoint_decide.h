@@ -30,12 +30,12 @@ enum checkpoint_state {
 	CHECKPOINT_ENDED,
 };
 
-bool checkpoint_transition_valid(enum checkpoint_state from, enum checkpoint_state to);
+bool checkpoint_transition_is_valid(enum checkpoint_state from, enum checkpoint_state to);
 /*
  * Returns the state to enter when the current step fails. CHECKPOINT_ENDED means that the error is only
  * reported.
  */
-enum checkpoint_state checkpoint_fails(enum checkpoint_state s, enum checkpoint_then then);
+enum checkpoint_state checkpoint_state_after_failure(enum checkpoint_state s, enum checkpoint_then then);
 
 /* ---- restore ---- */
 
@@ -47,7 +47,7 @@ enum restart_state {
 	RESTART_ENDED,
 };
 
-bool restart_transition_valid(enum restart_state from, enum restart_state to);
+bool restart_transition_is_valid(enum restart_state from, enum restart_state to);
 /* True if the restore owns the application name and must release it on failure. */
 bool restart_has_name(enum restart_state s);
 

@@ -29,13 +29,13 @@ static double frozen_ms(const struct checkpoint *c)
 static void on_pause_timeout(void *arg, const char *why)
 {
 	struct checkpoint *c = arg;
-	struct supervisor *k = checkpoint_supervisor(c);
+	struct supervisor *k = checkpoint_find_supervisor(c);
 
 	snprintf(c->overdue, sizeof(c->overdue), "%s", why);
 	if (!k)
 		return;
 	supervisor_signal(k, SIGCONT);
-	supervisor_call(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore, NULL);
+	supervisor_call(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore_reply, NULL);
 }
 
 static bool dump(void *arg)
@@ -46,16 +46,16 @@ static bool dump(void *arg)
 
 	checkpoint_set_state(c, CHECKPOINT_WRITES);
 	c->pause = freeze_watch_begin(c->netd, c->app, FREEZE_FOR_CHECKPOINT, c->images, on_pause_timeout, c);
-	freeze_watch_until(c->pause, supervisor_status(checkpoint_supervisor(c))->data ? DATA_MAX : 0,
+	freeze_watch_until(c->pause, supervisor_status(checkpoint_find_supervisor(c))->data ? DATA_MAX : 0,
 			   "CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
 	json_object_set(request, "fastpath", keeps ? json_object_get(c->checked, "fastpath") : NULL);
 	json_object_set_new(request, "queues",
-			    json_boolean(keeps && datapath_pending_conns(c->netd->datapath)));
+			    json_boolean(keeps && datapath_supports_pending_conns(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
 	c->since_ms = datapath_unix_ms();
-	return steps_supervisor(&c->steps, request, MOVE_ROUND_MS);
+	return steps_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 /*
@@ -97,10 +97,11 @@ static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
 
 	uname(&u);
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
-		      member_self_name(c->netd->member), "time_ms",
+		      member_own_name(c->netd->member), "time_ms",
 		      (json_int_t)field_int(dumped, "frozen_at_ms"), "kernel", u.release, "desc",
-		      build_description(checkpoint_supervisor(c)), "cpu", json_object_get(c->checked, "cpu"),
-		      "files", files ? json_incref(files) : json_object());
+		      build_description(checkpoint_find_supervisor(c)), "cpu",
+		      json_object_get(c->checked, "cpu"), "files",
+		      files ? json_incref(files) : json_object());
 	if (c->then == THEN_KEEPS)
 		json_object_set_new(o, "kept",
 				    json_pack("{sI si si}", "since_ms", (json_int_t)c->since_ms, "seconds",
@@ -113,7 +114,7 @@ static bool dumped(void *arg, json_t *answer)
 	struct checkpoint *c = arg;
 
 	if (c->then == THEN_KEEPS &&
-	    (checkpoint_keep_count(c) < 0 || claims_outgoing_unheld(c->netd->claims, c->app))) {
+	    (checkpoint_keep_count(c) < 0 || claims_has_unheld_outgoing(c->netd->claims, c->app))) {
 		checkpoint_step_failed(
 			c, "cannot keep the connections because the application opened outgoing ones",
 			-ENOTSUP, NULL);
@@ -138,7 +139,8 @@ static bool request_thaw(struct checkpoint *c, bool keep)
 {
 	checkpoint_set_state(c, CHECKPOINT_THAWS);
 	freeze_watch_until(c->pause, 0, "the supervisor resumes the application");
-	return steps_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep), MOVE_BULK_MS);
+	return steps_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep),
+				     MOVE_BULK_MS);
 }
 
 static bool on_app_running(void *arg, json_t *answer)
@@ -193,10 +195,10 @@ static bool seal(void *arg)
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
 	freeze_watch_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * FREEZE_DISK_FACTOR,
 			   "the checkpoint is synced to disk");
-	return steps_supervisor(&c->steps,
-				json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about,
-					  "versions", c->versions),
-				MOVE_ROUND_MS);
+	return steps_call_supervisor(&c->steps,
+				     json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about,
+					       "versions", c->versions),
+				     MOVE_ROUND_MS);
 }
 
 static bool sealed(void *arg, json_t *answer)
@@ -228,16 +230,17 @@ static bool notify_origin(void *arg)
 {
 	struct checkpoint *c = arg;
 	struct member *m = c->netd->member;
-	const char *name = supervisor_status(checkpoint_supervisor(c))->origin;
-	uint32_t origin = *name ? member_find(m, name) : 0;
+	const char *name = supervisor_status(checkpoint_find_supervisor(c))->origin;
+	uint32_t origin = *name ? member_find_node(m, name) : 0;
 
-	if (c->then == THEN_RUNS || !origin || origin == member_self(m) || !member_alive(m, origin))
+	if (c->then == THEN_RUNS || !origin || origin == member_own_number(m) ||
+	    !member_node_is_alive(m, origin))
 		return false;
-	return steps_peer(&c->steps, origin, "handover",
-			  json_pack("{s:s s:o}", "app", c->app, "text",
-				    json_sprintf("terminated after being checkpointed to %s on %s", c->images,
-						 member_self_name(m))),
-			  MOVE_PEER_MS);
+	return steps_call_peer(&c->steps, origin, "handover",
+			       json_pack("{s:s s:o}", "app", c->app, "text",
+					 json_sprintf("terminated after being checkpointed to %s on %s",
+						      c->images, member_own_name(m))),
+			       MOVE_PEER_MS);
 }
 
 static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
@@ -254,7 +257,7 @@ static bool discard(void *arg)
 	if (c->then == THEN_RUNS)
 		return false;
 	checkpoint_set_state(c, CHECKPOINT_DISCARDS);
-	return steps_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
+	return steps_call_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
 }
 
 /* A lost connection is not an error: the supervisor may have exited with the application. */
@@ -267,14 +270,14 @@ static enum step_failure on_discard_failed(void *arg, int status, json_t *error)
 static bool discarded(void *arg, json_t *answer)
 {
 	struct checkpoint *c = arg;
-	struct supervisor *k = checkpoint_supervisor(c);
+	struct supervisor *k = checkpoint_find_supervisor(c);
 	char text[sizeof(c->images) + 64];
 
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (supervisor_state(k) == SUPERVISOR_MOVED)
 		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore, NULL);
+				supervisor_ignore_reply, NULL);
 	return true;
 }
 

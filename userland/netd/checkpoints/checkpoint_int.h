@@ -73,12 +73,12 @@ int checkpoint_keep_count(struct checkpoint *c);
 /* checkpoint_outcome.c */
 
 /* Returns the application's supervisor, or NULL if it is gone. */
-struct supervisor *checkpoint_supervisor(const struct checkpoint *c);
+struct supervisor *checkpoint_find_supervisor(const struct checkpoint *c);
 void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state);
 /* Roll back the checkpoint, then report `error` (stolen). */
 void checkpoint_fail(struct checkpoint *c, json_t *error);
 /* The `fail` and `end` callbacks of struct steps_sequence. */
 void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error);
-void checkpoint_done(void *arg);
+void checkpoint_finish(void *arg);
 
 #endif

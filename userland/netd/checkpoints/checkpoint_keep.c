@@ -28,7 +28,7 @@ static bool hold_ports(void *arg)
 
 	if (c->then != THEN_KEEPS)
 		return false;
-	if (claims_outgoing_unheld(n->claims, c->app)) {
+	if (claims_has_unheld_outgoing(n->claims, c->app)) {
 		checkpoint_fail(c, answer_error("checkpoint it without --keep-connections",
 						"the application has outgoing connections; only connections "
 						"opened by clients can be kept"));
@@ -37,8 +37,8 @@ static bool hold_ports(void *arg)
 	checkpoint_set_state(c, CHECKPOINT_HOLDS);
 	b = kddm_batch_new(n->kddm, true);
 	datapath_hold_defer(n->datapath, c->app);
-	return steps_submit(&c->steps, b,
-			    b ? move_ports_hold(b, n, c->app, member_self(n->member)) : -ENOMEM);
+	return steps_submit_batch(&c->steps, b,
+				  b ? move_ports_hold(b, n, c->app, member_own_number(n->member)) : -ENOMEM);
 }
 
 const struct step checkpoint_hold = {.begin = hold_ports,
@@ -47,9 +47,9 @@ const struct step checkpoint_hold = {.begin = hold_ports,
 static bool wait_for_hold(void *arg)
 {
 	struct checkpoint *c = arg;
-	uint32_t self = member_self(c->netd->member);
+	uint32_t self = member_own_number(c->netd->member);
 
-	return c->then == THEN_KEEPS && steps_applied(&c->steps, &self, 1, MOVE_APPLIED_MS);
+	return c->then == THEN_KEEPS && steps_await_applied(&c->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
 const struct step checkpoint_held = {.begin = wait_for_hold,
@@ -61,7 +61,8 @@ int checkpoint_keep_count(struct checkpoint *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, false);
 
-	c->connections = b ? datapath_kept_add(c->netd->datapath, b, c->app, c->since_ms, 0) : -ENOMEM;
+	c->connections = b ? datapath_kept_connections_add(c->netd->datapath, b, c->app, c->since_ms, 0)
+			   : -ENOMEM;
 	if (b)
 		kddm_batch_free(b);
 	return c->connections;
@@ -83,15 +84,15 @@ static bool reserve_connections(void *arg)
 	if (c->then != THEN_KEEPS)
 		return false;
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_ports_give(b, n, c->app, member_self(n->member)) : -ENOMEM;
+	err = b ? move_ports_transfer(b, n, c->app, member_own_number(n->member)) : -ENOMEM;
 	if (!err)
 		err = datapath_flows_add_orphans(n->datapath, b, c->app);
 	if (err >= 0)
-		err = datapath_kept_add(n->datapath, b, c->app, c->since_ms,
-					c->since_ms + c->keep_s * 1000ULL);
+		err = datapath_kept_connections_add(n->datapath, b, c->app, c->since_ms,
+						    c->since_ms + c->keep_s * 1000ULL);
 	if (err >= 0 && err != c->connections)
 		err = -EAGAIN;
-	return steps_submit(&c->steps, b, err);
+	return steps_submit_batch(&c->steps, b, err);
 }
 
 const struct step checkpoint_reserve = {
@@ -103,7 +104,7 @@ static bool wait_for_reservation(void *arg)
 {
 	struct checkpoint *c = arg;
 
-	return c->then == THEN_KEEPS && steps_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
+	return c->then == THEN_KEEPS && steps_await_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
 }
 
 static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_t *error)
@@ -126,9 +127,9 @@ static bool release_ports(void *arg)
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
 	checkpoint_set_state(c, CHECKPOINT_RELEASES);
-	move_images_queued(n->datapath, c->app, c->images, QUEUED_CONNECTION);
-	return steps_submit(&c->steps, b,
-			    b ? move_ports_give(b, n, c->app, member_self(n->member)) : -ENOMEM);
+	move_images_reinject_queues(n->datapath, c->app, c->images, QUEUED_CONNECTION);
+	return steps_submit_batch(
+		&c->steps, b, b ? move_ports_transfer(b, n, c->app, member_own_number(n->member)) : -ENOMEM);
 }
 
 static enum step_failure on_release_failed(void *arg, int status, json_t *error)

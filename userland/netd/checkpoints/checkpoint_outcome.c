@@ -13,14 +13,14 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
-struct supervisor *checkpoint_supervisor(const struct checkpoint *c)
+struct supervisor *checkpoint_find_supervisor(const struct checkpoint *c)
 {
 	return supervisors_find(apps_supervisors(c->netd->apps), c->app);
 }
 
 void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state)
 {
-	assert(checkpoint_transition_valid(c->state, state));
+	assert(checkpoint_transition_is_valid(c->state, state));
 	c->state = state;
 }
 
@@ -33,7 +33,7 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 	underway_end(&c->underway);
 	freeze_watch_end(&c->pause);
 	claims_recheck_app(c->netd->claims, c->app);
-	peer_call_answer(c->call, losses_end(c->app, answer));
+	peer_call_answer(c->call, packet_losses_end(c->app, answer));
 	json_decref(c->checked);
 	json_decref(c->shared);
 	json_decref(c->about);
@@ -48,20 +48,20 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 
 /* ---- success ---- */
 
-void checkpoint_done(void *arg)
+void checkpoint_finish(void *arg)
 {
 	struct checkpoint *c = arg;
 	json_t *since = json_object_get(c->shared, "since");
 	json_t *o = json_pack("{s:s s:s s:s s:i s:b s:f s:I}", "app", c->app, "node",
-			      member_self_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
+			      member_own_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
 			      "running", c->then == THEN_RUNS, "frozen_ms", c->frozen_ms, "bytes", c->bytes);
 
-	json_object_set_new(o, "notes", move_check_notes(c->checked));
+	json_object_set_new(o, "notes", move_check_list_notes(c->checked));
 	if (json_integer_value(since))
 		json_object_set(o, "since", since);
 	if (c->then == THEN_KEEPS) {
 		json_object_set_new(o, "connections", json_integer(c->connections));
-		ctl_time_set(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);
+		ctl_set_time_field(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);
 	}
 	finish_checkpoint(c, o);
 }
@@ -80,7 +80,7 @@ void checkpoint_fail(struct checkpoint *c, json_t *error)
 	static const struct step *const steps[] = {&checkpoint_release_ports, &checkpoint_thaw, NULL};
 	static const struct steps_sequence give_back = {steps, on_rolled_back, checkpoint_step_failed};
 	static const struct steps_sequence thaw = {steps + 1, on_rolled_back, checkpoint_step_failed};
-	enum checkpoint_state next = checkpoint_fails(c->state, c->then);
+	enum checkpoint_state next = checkpoint_state_after_failure(c->state, c->then);
 
 	if (next == CHECKPOINT_ENDED) {
 		finish_checkpoint(c, error);
@@ -101,7 +101,7 @@ void checkpoint_step_failed(void *arg, const char *what, int status, json_t *err
 		return;
 	}
 	/* After a timeout, report the timeout instead of the supervisor's reply to the abort. */
-	if (*c->overdue && checkpoint_fails(c->state, c->then) != CHECKPOINT_ENDED)
+	if (*c->overdue && checkpoint_state_after_failure(c->state, c->then) != CHECKPOINT_ENDED)
 		checkpoint_fail(c, answer_error("check the disk and what CRIU is waiting for, or raise the "
 						"timeout with `netctl set "
 						"pause_ms`",

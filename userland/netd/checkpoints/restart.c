@@ -23,14 +23,14 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *dir = ctl_arg_string(args, "dir", NULL, &bad);
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t node = name ? member_find(n->member, name) : member_self(n->member);
+	uint32_t node = name ? member_find_node(n->member, name) : member_own_number(n->member);
 
 	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTART_DIR_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR",
 			 "the absolute path of a checkpoint directory is required");
 		return;
 	}
-	if (!node || !member_alive(n->member, node) || member_witness(n->member, node)) {
+	if (!node || !member_node_is_alive(n->member, node) || member_node_is_witness(n->member, node)) {
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes",
 			 "%s: not a live node that can run applications", name ?: "this node");
 		return;
@@ -42,9 +42,9 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 
 json_t *restart_refuse(struct netd *n)
 {
-	const char *why = datapath_error(n->datapath);
+	const char *why = datapath_last_error(n->datapath);
 
-	if (!why && member_refuses_apps(n->member, member_self(n->member)))
+	if (!why && member_refuses_apps(n->member, member_own_number(n->member)))
 		why = "this node is drained, or the cluster is shut down";
 	return why ? answer_error("restore the checkpoint on another node", "%s", why) : NULL;
 }
@@ -69,7 +69,7 @@ static const struct step *const steps[] = {
 	NULL,
 };
 
-static const struct steps_sequence restart_sequence = {steps, restart_done, restart_step_failed};
+static const struct steps_sequence restart_sequence = {steps, restart_finish, restart_step_failed};
 
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
@@ -97,5 +97,5 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 int restart_start(struct netd *n)
 {
 	ctl_register(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
-	return peer_handle(n->peers, "restart-run", peer_restart, n);
+	return peer_register_handler(n->peers, "restart-run", peer_restart, n);
 }

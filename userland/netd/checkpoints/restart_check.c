@@ -31,7 +31,7 @@ static bool catch_up(void *arg)
 	struct restart *r = arg;
 
 	return member_status(r->netd->member) == MEMBER_LIVE &&
-	       steps_submit(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
+	       steps_submit_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
 }
 
 static enum step_failure on_catch_up_failed(void *arg, int status, json_t *error)
@@ -53,7 +53,7 @@ static bool examine(void *arg)
 {
 	struct restart *r = arg;
 
-	return steps_work(&r->steps, read_dir, &r->dir);
+	return steps_run_in_thread(&r->steps, read_dir, &r->dir);
 }
 
 /* Returns an error if the checkpoint's rules exclude this node. `entry` is as for constraints_check(). */
@@ -62,8 +62,8 @@ static json_t *refuse_rules(struct restart *r, const char *app, uint64_t entry)
 	struct app_rules rules;
 
 	constraints_read(json_object_get(r->dir.manifest, "desc"), &rules);
-	return constraints_error(NULL, constraints_check(r->netd, app, &rules, RULES_START,
-							 member_self(r->netd->member), entry));
+	return constraints_format_error(NULL, constraints_check(r->netd, app, &rules, RULES_START,
+								member_own_number(r->netd->member), entry));
 }
 
 /* Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
@@ -74,9 +74,9 @@ static json_t *refuse_name(struct restart *r, const char *app)
 
 	if (restart_find(app))
 		return answer_error("wait for that restore to finish", "%s is already being restored", app);
-	if (objects_app(&n->sets, app, &v, NULL))
+	if (objects_read_app(&n->sets, app, &v, NULL))
 		return answer_error("stop the running instance first", "%s is already running on %s", app,
-				    member_name(n->member, v.node));
+				    member_node_name(n->member, v.node));
 	return refuse_rules(r, app, 0);
 }
 
@@ -108,7 +108,7 @@ static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *pr
 
 	r->program = json_incref(program);
 	r->notes = json_incref(notes);
-	steps_answer(&r->steps, 0, refusals, NULL);
+	steps_resume_with_answer(&r->steps, 0, refusals, NULL);
 }
 
 static bool check(void *arg)
@@ -121,12 +121,12 @@ static bool check(void *arg)
 		restart_fail(r, answer_error("try again in a moment",
 					     "a supervisor with this name is still running"));
 	else
-		move_check(r->netd,
-			   &(struct move_needs){.cpu = json_object_get(m, "cpu"),
-						.files = json_object_get(m, "files"),
-						.desc = json_object_get(m, "desc"),
-						.program = program},
-			   on_check_done, r);
+		move_check_on_target(r->netd,
+				     &(struct move_needs){.cpu = json_object_get(m, "cpu"),
+							  .files = json_object_get(m, "files"),
+							  .desc = json_object_get(m, "desc"),
+							  .program = program},
+				     on_check_done, r);
 	json_decref(program);
 	return true;
 }
@@ -136,7 +136,7 @@ static bool checked(void *arg, json_t *refusals)
 	struct restart *r = arg;
 
 	data_check_target(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
-			  member_self_name(r->netd->member), refusals);
+			  member_own_name(r->netd->member), refusals);
 	if (!json_array_size(refusals))
 		return true;
 	restart_fail(r, move_check_error(refusals, FOR_RESTORE));
@@ -167,7 +167,7 @@ static bool program(void *arg)
 
 	if (!json_array_size(json_object_get(r->program, "send")))
 		return false;
-	return steps_work(&r->steps, load_program_files, r);
+	return steps_run_in_thread(&r->steps, load_program_files, r);
 }
 
 static bool on_program_loaded(void *arg, json_t *answer)
@@ -193,10 +193,10 @@ static bool await_address(void *arg)
 	struct restart *r = arg;
 	struct datapath *dp = r->netd->datapath;
 
-	if (datapath_load_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
+	if (datapath_load_is_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
 		r->load_polls++;
-	return (datapath_exposing(dp) || ephemeral_ports_pending(dp)) &&
-	       r->steps.tries < r->load_polls + ADDRESS_POLLS && steps_later(&r->steps);
+	return (datapath_is_exposing(dp) || ephemeral_ports_are_pending(dp)) &&
+	       r->steps.tries < r->load_polls + ADDRESS_POLLS && steps_resume_later(&r->steps);
 }
 
 const struct step restart_address = {
@@ -224,12 +224,13 @@ static bool renew(void *arg)
 	r->connections = (int)field_int(kept, "connections");
 	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
 	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
-	there = datapath_kept_renew(n->datapath, b, r->app, r->kept_since_ms, datapath_unix_ms() + RENEW_MS);
+	there = datapath_kept_connections_renew(n->datapath, b, r->app, r->kept_since_ms,
+						datapath_unix_ms() + RENEW_MS);
 	if (there > 0 && there == r->connections &&
 	    datapath_kept_ports(n->datapath, b, r->app, r->kept_since_ms) == 0) {
 		r->renewed = there;
 		datapath_hold_defer(n->datapath, r->app); /* until the application runs */
-		return steps_submit(&r->steps, b, 0);
+		return steps_submit_batch(&r->steps, b, 0);
 	}
 	kddm_batch_free(b);
 	if (r->steps.tries)
@@ -262,9 +263,9 @@ const struct step restart_renew = {
 static bool wait_for_ports(void *arg)
 {
 	struct restart *r = arg;
-	uint32_t self = member_self(r->netd->member);
+	uint32_t self = member_own_number(r->netd->member);
 
-	return r->renewed && steps_applied(&r->steps, &self, 1, MOVE_APPLIED_MS);
+	return r->renewed && steps_await_applied(&r->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
 static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *error)
@@ -283,7 +284,7 @@ const struct step restart_own = {.begin = wait_for_ports, .failed = on_ports_wai
 static void describe(struct restart *r, struct app_value *v)
 {
 	json_t *desc = json_object_get(r->dir.manifest, "desc"), *word;
-	uint16_t self = (uint16_t)member_self(r->netd->member);
+	uint16_t self = (uint16_t)member_own_number(r->netd->member);
 	struct timespec ts;
 	size_t i, len = 0;
 
@@ -292,7 +293,7 @@ static void describe(struct restart *r, struct app_value *v)
 				.origin = self,
 				.state = APP_STARTING,
 				.flags = APP_DETACHED,
-				.modes = app_modes(desc),
+				.modes = app_localhost_modes_from_hello(desc),
 				.uid = (uint32_t)field_int(desc, "uid"),
 				.since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
 	constraints_read(desc, &v->rules);
@@ -323,10 +324,10 @@ static bool claim(void *arg)
 	}
 	describe(r, &v);
 	b = kddm_batch_new(n->kddm, true);
-	err = kddm_grab(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT, v.node)
+	err = kddm_grab_object(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT, v.node)
 		      ?: data_expect_restore(b, n, r->app, json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
-	return steps_submit(&r->steps, b, err);
+	return steps_submit_batch(&r->steps, b, err);
 }
 
 static bool claimed(void *arg, json_t *answer)

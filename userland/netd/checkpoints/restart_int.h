@@ -61,6 +61,6 @@ void restart_set_state(struct restart *r, enum restart_state state);
 void restart_fail(struct restart *r, json_t *error);
 /* The `fail` and `end` callbacks of struct steps_sequence. */
 void restart_step_failed(void *arg, const char *what, int status, json_t *error);
-void restart_done(void *arg);
+void restart_finish(void *arg);
 
 #endif

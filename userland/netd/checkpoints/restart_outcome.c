@@ -36,7 +36,7 @@ void restart_add(struct restart *r)
 
 void restart_set_state(struct restart *r, enum restart_state state)
 {
-	assert(restart_transition_valid(r->state, state));
+	assert(restart_transition_is_valid(r->state, state));
 	r->state = state;
 }
 
@@ -51,7 +51,7 @@ static void finish_restore(struct restart *r, json_t *answer)
 	underway_end(&r->underway);
 	freeze_watch_end(&r->pause);
 	claims_recheck_app(r->netd->claims, r->app);
-	peer_call_answer(r->call, r->underway.app ? losses_end(r->app, answer) : answer);
+	peer_call_answer(r->call, r->underway.app ? packet_losses_end(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->notes);
 	json_decref(r->program);
@@ -60,11 +60,11 @@ static void finish_restore(struct restart *r, json_t *answer)
 
 /* ---- success ---- */
 
-void restart_done(void *arg)
+void restart_finish(void *arg)
 {
 	struct restart *r = arg;
 	json_t *answer = json_pack("{s:s s:s s:s s:i s:i s:I}", "app", r->app, "node",
-				   member_self_name(r->netd->member), "dir", r->dir.path, "version",
+				   member_own_name(r->netd->member), "dir", r->dir.path, "version",
 				   (int)r->dir.version, "pid", (int)r->pid, "bytes", r->dir.bytes);
 
 	json_object_set_new(answer, "notes", json_incref(r->notes) ?: json_array());
@@ -85,7 +85,7 @@ static void return_kept_connections(struct restart *r)
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
-	if (b && datapath_kept_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
+	if (b && datapath_kept_connections_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
 				 datapath_kept_ports_release(n->datapath, b, r->app) >
 			 0)
 		kddm_submit(b, NULL, NULL);
@@ -99,9 +99,9 @@ static void release_name(struct restart *r)
 	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, supervisor_ignore,
-				NULL);
-	apps_release(r->netd, r->app);
+		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
+	apps_release_name(r->netd, r->app);
 }
 
 void restart_fail(struct restart *r, json_t *error)
@@ -123,7 +123,7 @@ void restart_step_failed(void *arg, const char *what, int status, json_t *error)
 	if (r->error)
 		restart_fail(r, take_ptr(r->error));
 	else if (what == restart_resume.what &&
-		 data_is_here(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
+		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
 		restart_fail(r,
 			     answer_error("the checkpoint's data is now the current copy, and `netctl data` "
 					  "lists the copies that it has replaced",

@@ -39,7 +39,7 @@ bool restart_hello(struct netd *n, struct supervisor *k)
 	struct restart *r = restart_find(supervisor_name(k));
 
 	if (r && r->state == RESTART_STARTS && supervisor_state(k) == SUPERVISOR_WAITING)
-		steps_answer(&r->steps, 0, NULL, NULL);
+		steps_resume_with_answer(&r->steps, 0, NULL, NULL);
 	return r != NULL;
 }
 
@@ -102,7 +102,7 @@ static bool load(void *arg)
 	json_object_set_new(request, "program",
 			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
 						     json_object_get(r->program, "there")));
-	return steps_supervisor(&r->steps, request, MOVE_ROUND_MS);
+	return steps_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
 static bool loaded(void *arg, json_t *answer)
@@ -128,7 +128,7 @@ static bool restore(void *arg)
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 			   "CRIU has restored the application");
-	return steps_supervisor(&r->steps, request, MOVE_ROUND_MS);
+	return steps_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
 const struct step restart_restore = {.begin = restore, .what = "cannot restore the application"};
@@ -137,14 +137,14 @@ static void on_data_arrived(void *arg, int status)
 {
 	struct restart *r = arg;
 
-	steps_answer(&r->steps, status, NULL, NULL);
+	steps_resume_with_answer(&r->steps, status, NULL, NULL);
 }
 
 static bool switch_data(void *arg)
 {
 	struct restart *r = arg;
 
-	data_arrive(r->netd, r->app, true, on_data_arrived, r);
+	data_record_arrival(r->netd, r->app, true, on_data_arrived, r);
 	return true;
 }
 
@@ -158,10 +158,10 @@ static bool resume(void *arg)
 	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
 	 * they expired.
 	 */
-	move_images_queued(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
+	move_images_reinject_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
 	freeze_watch_until(r->pause, 0, "the application is running");
-	return steps_supervisor(
-		&r->steps, json_pack("{ss ss}", "op", "resume", "node", member_self_name(r->netd->member)),
+	return steps_call_supervisor(
+		&r->steps, json_pack("{ss ss}", "op", "resume", "node", member_own_name(r->netd->member)),
 		MOVE_BULK_MS);
 }
 
@@ -170,7 +170,7 @@ static bool resumed(void *arg, json_t *answer)
 	struct restart *r = arg;
 
 	r->pid = (uint32_t)field_int(answer, "pid");
-	apps_publish(r->netd, r->app, r->pid);
+	apps_mark_running(r->netd, r->app, r->pid);
 	return true;
 }
 
@@ -187,7 +187,7 @@ static void released(void *arg, const struct kddm_result *result)
 {
 	struct restart *r = arg;
 
-	steps_answer(&r->steps, result->status, NULL, NULL);
+	steps_resume_with_answer(&r->steps, result->status, NULL, NULL);
 }
 
 /* In one log entry, steer the application's ports and kept connections to this node. */
@@ -200,12 +200,12 @@ static bool release(void *arg)
 	if (!r->renewed)
 		return false;
 	b = kddm_batch_new(n->kddm, false);
-	if (b && move_ports_give(b, n, r->app, member_self(n->member)) == 0 &&
-	    datapath_kept_remove(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
+	if (b && move_ports_transfer(b, n, r->app, member_own_number(n->member)) == 0 &&
+	    datapath_kept_connections_remove(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
 		kddm_submit(b, released, r);
 		return true;
 	}
-	return steps_submit(&r->steps, b, -ENOMEM);
+	return steps_submit_batch(&r->steps, b, -ENOMEM);
 }
 
 static enum step_failure on_release_failed(void *arg, int status, json_t *error)

@@ -32,7 +32,7 @@
 
 static uint32_t self_of(const struct claims *c)
 {
-	return datapath_self(c->netd->datapath);
+	return datapath_own_node(c->netd->datapath);
 }
 
 /* ---- dirty keys ---- */
@@ -60,7 +60,7 @@ static bool add_key(struct claims *c, struct claims_dirty *d, const struct port_
 static void mark(struct claims *c, const struct port_key *k)
 {
 	if (add_key(c, &c->dirty, k))
-		claims_schedule(c, 0);
+		claims_schedule_update(c, 0);
 }
 
 /*
@@ -87,20 +87,20 @@ static void mark_rechecks(struct claims *c)
 	c->left.n = 0;
 }
 
-bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, const struct port_key *k)
+bool claims_socket_covers_port(const struct claims *c, const struct claims_sock *s, const struct port_key *k)
 {
-	const struct vip *v = vips_at(c->netd->datapath, k->vip);
+	const struct vip *v = vips_find_by_index(c->netd->datapath, k->vip);
 	struct ipaddr addr;
 
 	/* Each backend of a load-balanced port has its own claim. */
-	if (k->vip != PORT_VIP_LOCAL && k->node != claims_group_member(c, s->app))
+	if (k->vip != PORT_VIP_LOCAL && k->node != claims_group_find_member(c, s->app))
 		return false;
 	if (v)
-		addr = vips_addr(v);
-	return claims_rule_covers(s, k, v ? &addr : NULL, self_of(c));
+		addr = vip_ip_address(v);
+	return claims_rule_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
 }
 
-void claims_sock_changed(struct claims *c, const struct claims_sock *s)
+void claims_on_socket_changed(struct claims *c, const struct claims_sock *s)
 {
 	struct port_key k = {.proto = s->proto, .port = s->port};
 
@@ -110,9 +110,9 @@ void claims_sock_changed(struct claims *c, const struct claims_sock *s)
 		mark(c, &k);
 		return;
 	}
-	k.node = claims_group_member(c, s->app);
+	k.node = claims_group_find_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
-		if (claims_sock_covers(c, s, &k))
+		if (claims_socket_covers_port(c, s, &k))
 			mark(c, &k);
 }
 
@@ -122,7 +122,7 @@ static void mark_all(struct claims *c)
 	struct claims_sock *s;
 	int i;
 
-	claims_for_each(c, i, s) claims_sock_changed(c, s);
+	claims_for_each(c, i, s) claims_on_socket_changed(c, s);
 	/*
 	 * A claim without an owner may be pinned to this node and have lost its owner when the node failed.
 	 */
@@ -137,7 +137,7 @@ static struct claims_sock *sock_for(struct claims *c, const struct port_key *k, 
 	struct claims_sock *s, *found = NULL;
 
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-		if (!claims_sock_covers(c, s, k))
+		if (!claims_socket_covers_port(c, s, k))
 			continue;
 		if (s->pid == pid)
 			return s;
@@ -152,14 +152,14 @@ static bool app_is_remote(const struct claims *c, const char *app)
 {
 	struct app_value a;
 
-	return objects_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
+	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
 }
 
 static bool app_is_here(const struct claims *c, const char *app)
 {
 	struct app_value a;
 
-	return objects_app(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
+	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
 }
 
 /* The process name may have changed since the event, through exec or at the end of a restore. */
@@ -185,7 +185,7 @@ static bool is_unreplaced(const struct claims *c, const struct port_key *k, cons
 	struct port_value v = {};
 	struct app_value a;
 
-	if (!objects_app(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
+	if (!objects_read_app(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
 	    llabs(realtime_ms() - (int64_t)a.moved_ms) > HANDOVER_MS)
 		return false;
 	theirs.node = a.node;
@@ -210,13 +210,14 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 	if (obj) {
 		p.owner = obj->owner;
 		object_read(obj, &p.claim, sizeof(p.claim));
-		p.claim_moves = objects_move(sets, p.claim.app, NULL, NULL);
+		p.claim_moves = objects_read_move(sets, p.claim.app, NULL, NULL);
 		p.unreplaced = p.local && is_unreplaced(c, k, p.claim.app);
 		p.claim_busy = p.claim.state == PORT_HOLD && c->events->busy(c->netd, p.claim.app);
 		p.opening = datapath_opening_pending(c->netd->datapath, k);
 	}
 	if (s) {
-		p.sock_moves = objects_move(sets, s->app, &m, NULL) && (m.src == p.self || m.dst == p.self);
+		p.sock_moves = objects_read_move(sets, s->app, &m, NULL) &&
+			       (m.src == p.self || m.dst == p.self);
 		p.sock_strange = app_is_remote(c, s->app);
 	}
 	return p;
@@ -225,7 +226,7 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 /* Returns true, and logs the reason, if a limit prevents adding this backend to a load-balanced port. */
 static bool exceeds_group_limit(const struct claims *c, const struct port_key *k, const struct claims_sock *s)
 {
-	const char *why = claims_group_full(c, k);
+	const char *why = claims_group_limit_text(c, k);
 
 	if (!why)
 		return false;
@@ -235,16 +236,16 @@ static bool exceeds_group_limit(const struct claims *c, const struct port_key *k
 	return true;
 }
 
-int claims_key_verdict(struct claims *c, const struct port_key *k, const struct claims_sock *s)
+int claims_judge_port(struct claims *c, const struct port_key *k, const struct claims_sock *s)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
 	struct claims_port p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_taken(c, k, self_of(c)) || exceeds_group_limit(c, k, s))
+	if (claims_group_find_conflict(c, k, self_of(c)) || exceeds_group_limit(c, k, s))
 		return EADDRINUSE;
-	rc = claims_rule_answer(&p, claims_lent_used(c, k));
-	return rc || !k->node || claims_group_open(c, k) ? rc : EINPROGRESS;
+	rc = claims_decide_answer(&p, claims_lent_port_is_used(c, k));
+	return rc || !k->node || claims_group_accepts_members(c, k) ? rc : EINPROGRESS;
 }
 
 static const char *describe_owner(const struct port_value *v, const struct kddm_object *obj)
@@ -262,18 +263,18 @@ static const char *describe_owner(const struct port_value *v, const struct kddm_
  */
 static void lost_race(struct claims *c, const struct port_key *k, const struct kddm_object *obj)
 {
-	struct port_value v = {.node = (uint16_t)ephemeral_ports_lessee(c->netd->datapath, k->port)};
+	struct port_value v = {.node = (uint16_t)ephemeral_ports_find_lessee(c->netd->datapath, k->port)};
 	struct claims_sock *s;
 
 	if (obj)
 		object_read(obj, &v, sizeof(v));
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-		if (!claims_sock_covers(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
+		if (!claims_socket_covers_port(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
 			continue;
 		log_warn("%s port %u belongs to %s on node %s: closing the socket of %s (PID %u)",
 			 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, describe_owner(&v, obj),
 			 datapath_node_name(c->netd->datapath, v.node), s->app, s->pid);
-		sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
+		sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto, s->cookie);
 	}
 }
 
@@ -281,21 +282,22 @@ static void lost_race(struct claims *c, const struct port_key *k, const struct k
 static void destroy_sockets(struct claims *c, const struct port_key *k)
 {
 	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
-		if (claims_sock_covers(c, s, k) && !app_is_remote(c, s->app) && !s->expected_ms)
-			sockdiag_destroy_cookie(datapath_diag(c->netd->datapath), k->proto, s->cookie);
+		if (claims_socket_covers_port(c, s, k) && !app_is_remote(c, s->app) && !s->expected_ms)
+			sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto,
+						s->cookie);
 }
 
-void claims_answer(struct claims *c)
+void claims_answer_packet(struct claims *c)
 {
 	if (c)
-		claims_ask_check(c);
+		claims_requests_check(c);
 }
 
 /* ---- actions; each returns 1 if there was nothing to do ---- */
 static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k, struct claims_sock *s)
 {
 	struct port_value v = {.since_ms = realtime_ms()};
-	int rc = claims_lent_ask(c, k);
+	int rc = claims_loan_request(c, k);
 
 	if (rc == EADDRINUSE)
 		lost_race(c, k, NULL);
@@ -304,12 +306,13 @@ static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k
 	if (rc)
 		return 1;
 	refresh_comm(s);
-	claims_rule_value(&v, s, self_of(c));
+	claims_build_port_value(&v, s, self_of(c));
 	if (k->node)
-		claims_group_value(c, &v);
+		claims_group_fill_value(c, &v);
 	else
 		datapath_opening_begin(c->netd->datapath, k, v.app);
-	return kddm_grab(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT, self_of(c));
+	return kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT,
+				self_of(c));
 }
 
 static int change(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
@@ -324,9 +327,9 @@ static int renew(struct claims *c, struct kddm_batch *b, const struct kddm_objec
 	struct port_value v = p->claim;
 
 	refresh_comm(s);
-	claims_rule_value(&v, s, p->self);
+	claims_build_port_value(&v, s, p->self);
 	if (port_is_member(obj))
-		claims_group_value(c, &v);
+		claims_group_fill_value(c, &v);
 	return memcmp(&v, &p->claim, sizeof(v)) ? change(c, b, obj, &v) : 1;
 }
 
@@ -341,7 +344,7 @@ static int keep(struct claims *c, struct kddm_batch *b, const struct kddm_object
 		v.flags |= PORT_QUIET;
 		return change(c, b, obj, &v);
 	}
-	if (!claims_rule_reopens(p))
+	if (!claims_port_must_reopen(p))
 		return 1;
 	v.state = PORT_OWNED;
 	v.next = 0;
@@ -353,11 +356,11 @@ static int end(struct claims *c, struct kddm_batch *b, const struct kddm_object 
 {
 	int told;
 
-	if (how == CLAIMS_END_OUTGOING && claims_outgoing_alive(c, obj->key)) {
+	if (how == CLAIMS_END_OUTGOING && claims_outgoing_is_alive(c, obj->key)) {
 		told = claims_outgoing_publish(c, b, obj);
 		return told ? told < 0 ? told : 0 : keep(c, b, obj, p);
 	}
-	if (how == CLAIMS_END_SERVED && claims_outgoing_held(c, obj->key)) {
+	if (how == CLAIMS_END_SERVED && claims_outgoing_is_held(c, obj->key)) {
 		schedule_recheck(c, obj->key);
 		return keep(c, b, obj, p);
 	}
@@ -375,8 +378,8 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 	if (obj)
 		object_read(obj, &v, sizeof(v));
 	s = sock_for(c, k, v.pid);
-	if (s && claims_group_taken(c, k, self_of(c))) {
-		lost_race(c, k, claims_group_taken(c, k, self_of(c)));
+	if (s && claims_group_find_conflict(c, k, self_of(c))) {
+		lost_race(c, k, claims_group_find_conflict(c, k, self_of(c)));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
 	}
 	if (s && exceeds_group_limit(c, k, s)) {
@@ -384,7 +387,7 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 		return 1;
 	}
 	p = port_of(c, k, obj, s);
-	verdict = claims_rule_port(&p);
+	verdict = claims_decide_port_action(&p);
 	switch (verdict) {
 	case CLAIMS_LEAVE:
 		return 1;
@@ -394,7 +397,8 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 	case CLAIMS_TAKE:
 		return take(c, b, k, s);
 	case CLAIMS_RETAKE:
-		return kddm_grab(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), obj->version, p.self);
+		return kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), obj->version,
+					p.self);
 	case CLAIMS_RENEW:
 		return renew(c, b, obj, &p, s);
 	case CLAIMS_LOST:
@@ -422,7 +426,7 @@ int claims_remove_app(struct claims *c, struct kddm_batch *b, const char *app)
 		object_read(obj, &v, sizeof(v));
 		if (err || obj->owner != self_of(c) || v.state != PORT_OWNED || strcmp(v.app, app) ||
 		    v.flags & (PORT_PINNED | PORT_SOURCE) ||
-		    (k->vip != PORT_VIP_LOCAL && claims_outgoing_held(c, k)))
+		    (k->vip != PORT_VIP_LOCAL && claims_outgoing_is_held(c, k)))
 			continue;
 		err = claims_outgoing_end(c, b, obj, app);
 	}
@@ -453,9 +457,9 @@ static void committed(void *arg, const struct kddm_result *res)
 		mark(c, &busy.key[i]);
 	free(busy.key);
 	if (c->dirty.n)
-		claims_schedule(c, wait);
+		claims_schedule_update(c, wait);
 	if (!c->stopped)
-		claims_ask_check(c);
+		claims_requests_check(c);
 	put(c);
 }
 
@@ -478,7 +482,7 @@ static void refresh_sockets(struct claims *c)
 {
 	bool all = c->rescan;
 
-	if (!datapath_synced(c->netd->datapath) || c->submitting || !self_of(c))
+	if (!datapath_is_synced(c->netd->datapath) || c->submitting || !self_of(c))
 		return;
 	if (c->rescan || needs_dump(c))
 		claims_socks_scan(c);
@@ -486,7 +490,7 @@ static void refresh_sockets(struct claims *c)
 	c->unresolved = false;
 	c->rescan = c->unread;
 	if (c->unread)
-		claims_schedule(c, UNREAD_MS);
+		claims_schedule_update(c, UNREAD_MS);
 	if (all)
 		mark_all(c);
 }
@@ -509,11 +513,11 @@ static void submit(struct claims *c)
 	struct kddm_batch *b;
 	size_t n = 0;
 
-	if (!datapath_synced(c->netd->datapath) || c->submitting || !c->dirty.n)
+	if (!datapath_is_synced(c->netd->datapath) || c->submitting || !c->dirty.n)
 		return;
 	b = kddm_batch_new(c->netd->kddm, false);
 	if (!b) {
-		claims_schedule(c, RETRY_MS);
+		claims_schedule_update(c, RETRY_MS);
 		return;
 	}
 	take_batch(c);
@@ -543,19 +547,19 @@ static void on_reconcile_timer(uv_timer_t *timer)
 	struct claims *c = timer->data;
 
 	if (claims_outgoing_poll(c, mark))
-		claims_schedule(c, OUTGOING_POLL_MS);
+		claims_schedule_update(c, OUTGOING_POLL_MS);
 	mark_rechecks(c);
 	refresh_sockets(c);
 	submit(c);
 	claims_reuseport_update(c);
 	if (c->left.n)
-		claims_schedule(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
-	claims_ask_check(c);
+		claims_schedule_update(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
+	claims_requests_check(c);
 	if (c->unresolved && c->submitting)
-		claims_schedule(c, RETRY_MS);
+		claims_schedule_update(c, RETRY_MS);
 }
 
-void claims_schedule(struct claims *c, unsigned int ms)
+void claims_schedule_update(struct claims *c, unsigned int ms)
 {
 	if (!c->stopped && (!uv_is_active((uv_handle_t *)&c->soon) || ms < uv_timer_get_due_in(&c->soon)))
 		uv_timer_start(&c->soon, on_reconcile_timer, ms, 0);
@@ -564,7 +568,7 @@ void claims_schedule(struct claims *c, unsigned int ms)
 /* ---- events ---- */
 static void hook_event(void *arg, const struct dip_event *ev)
 {
-	claims_socks_event(arg, ev);
+	claims_sockets_handle_event(arg, ev);
 }
 
 static void hook_burst_done(void *arg)
@@ -572,7 +576,7 @@ static void hook_burst_done(void *arg)
 	struct claims *c = arg;
 
 	if (c->dirty.n || c->unresolved)
-		claims_schedule(c, 0);
+		claims_schedule_update(c, 0);
 }
 
 static void hook_lost(void *arg)
@@ -581,7 +585,7 @@ static void hook_lost(void *arg)
 
 	log_notice("socket events were lost: rescanning all sockets");
 	c->rescan = true;
-	claims_schedule(c, 0);
+	claims_schedule_update(c, 0);
 }
 
 static const struct sockevents_ops sockevents_ops = {
@@ -592,7 +596,7 @@ static const struct sockevents_ops sockevents_ops = {
 
 void claims_resync(struct claims *c)
 {
-	struct dip_bpf *bpf = c ? datapath_bpf(c->netd->datapath) : NULL;
+	struct dip_bpf *bpf = c ? datapath_get_bpf(c->netd->datapath) : NULL;
 	int err;
 
 	if (!c || c->stopped)
@@ -604,20 +608,20 @@ void claims_resync(struct claims *c)
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
 		if (err)
 			log_err("cannot monitor application sockets: %s", strerror(-err));
-		if (bpf && !dip_bpf_reuseport(bpf))
+		if (bpf && !dip_bpf_get_reuseport(bpf))
 			log_warn("this kernel cannot report which sockets share a UDP port: clients may "
 				 "reach a "
 				 "different socket after a migration");
 		c->shared.state = SHARED_CHANGED;
-		claims_ask_close(c, true);
-		err = bpf ? claims_ask_open(c) : 0;
+		claims_requests_close(c, true);
+		err = bpf ? claims_requests_open(c) : 0;
 		/* datapath.c has already reported a missing module or a version mismatch. */
 		if (err && err != -ENOENT && err != -EPROTONOSUPPORT)
 			log_err("listen() will not wait for port claims: cannot connect to ssi_core: %s",
 				strerror(-err));
 	}
 	c->rescan = true;
-	claims_schedule(c, 0);
+	claims_schedule_update(c, 0);
 	claims_group_update(c); /* changes made before the data path was ready were skipped */
 }
 
@@ -630,7 +634,7 @@ static void publish(struct claims *c, const char *change, const struct kddm_obje
 		return;
 	o = claims_port_json(c->netd, obj);
 	json_object_set_new(o, "change", json_string(change));
-	ctl_publish(c->netd->ctl, "port", o);
+	ctl_publish_event(c->netd->ctl, "port", o);
 }
 
 static void port_insert(void *arg, const struct kddm_object *obj)
@@ -638,7 +642,7 @@ static void port_insert(void *arg, const struct kddm_object *obj)
 	struct claims *c = arg;
 
 	mark(c, obj->key);
-	if (datapath_synced(c->netd->datapath))
+	if (datapath_is_synced(c->netd->datapath))
 		publish(c, "claimed", obj);
 }
 
@@ -647,7 +651,7 @@ static void port_update(void *arg, const struct kddm_object *old, const struct k
 	struct claims *c = arg;
 
 	mark(c, obj->key);
-	if (datapath_synced(c->netd->datapath))
+	if (datapath_is_synced(c->netd->datapath))
 		publish(c, old->owner != obj->owner ? "moved" : "changed", obj);
 }
 
@@ -656,7 +660,7 @@ static void port_remove(void *arg, const struct kddm_object *old)
 	struct claims *c = arg;
 
 	mark(c, old->key);
-	if (datapath_synced(c->netd->datapath))
+	if (datapath_is_synced(c->netd->datapath))
 		publish(c, "released", old);
 }
 
@@ -665,7 +669,7 @@ static void any_reset(void *arg)
 	struct claims *c = arg;
 
 	c->rescan = true;
-	claims_schedule(c, 0);
+	claims_schedule_update(c, 0);
 }
 
 static const struct kddm_linker port_linker = {
@@ -684,7 +688,7 @@ void claims_recheck_app(struct claims *c, const char *app)
 
 	if (!c)
 		return;
-	claims_for_each(c, i, s) if (!strcmp(s->app, app)) claims_sock_changed(c, s);
+	claims_for_each(c, i, s) if (!strcmp(s->app, app)) claims_on_socket_changed(c, s);
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
 		object_read(obj, &v, sizeof(v));
@@ -693,7 +697,7 @@ void claims_recheck_app(struct claims *c, const char *app)
 	}
 }
 
-uint16_t claims_pinned(struct claims *c, const char *app, bool *udp)
+uint16_t claims_find_pinned_port(struct claims *c, const char *app, bool *udp)
 {
 	const struct kddm_object *obj;
 	struct claims_sock *s;
@@ -707,7 +711,7 @@ uint16_t claims_pinned(struct claims *c, const char *app, bool *udp)
 		if (!(v.flags & PORT_PINNED))
 			continue;
 		for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-			if (strcmp(s->app, app) || !claims_sock_covers(c, s, k))
+			if (strcmp(s->app, app) || !claims_socket_covers_port(c, s, k))
 				continue;
 			*udp = k->proto == IPPROTO_UDP;
 			return k->port;
@@ -782,13 +786,13 @@ int claims_start(struct netd *n, const struct claims_events *events)
 	uv_timer_init(n->loop, &c->soon);
 	c->soon.data = c;
 	n->claims = c;
-	err = kddm_link(n->sets.ports, &port_linker, c);
+	err = kddm_add_observer(n->sets.ports, &port_linker, c);
 	if (!err)
-		err = kddm_link(n->sets.moves, &move_linker, c);
+		err = kddm_add_observer(n->sets.moves, &move_linker, c);
 	if (!err)
-		err = kddm_link(n->sets.vips, &vip_linker, c);
+		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
 	claims_cmd_start(c);
-	return err ?: claims_lent_start(c) ?: claims_group_start(c) ?: claims_share_start(c);
+	return err ?: claims_loans_start(c) ?: claims_group_start(c) ?: claims_share_start(c);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -806,8 +810,8 @@ void claims_stop(struct netd *n)
 	c->stopped = true;
 	sockevents_close(c->sockevents);
 	c->sockevents = NULL;
-	claims_ask_close(c, false);
-	claims_lent_stop(c);
+	claims_requests_close(c, false);
+	claims_loans_stop(c);
 	claims_group_stop(c);
 	claims_socks_clear(c);
 	free(c->dirty.key);

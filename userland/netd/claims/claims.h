@@ -42,11 +42,11 @@ int claims_start(struct netd *n, const struct claims_events *events);
 void claims_stop(struct netd *n);
 
 /* Looks up the application that a cgroup ID belongs to. Returns false if there is none. */
-bool claims_procs_app(uint64_t cgroup, char app[APP_NAME_MAX]);
+bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX]);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
 json_t *claims_port_json(struct netd *n, const struct kddm_object *obj);
 /* Returns the address that the claim's listener is bound to, for the given family (DIP_INET or DIP_INET6). */
-struct ipaddr claims_addr(uint8_t family, const struct port_value *v);
+struct ipaddr claims_vip_address(uint8_t family, const struct port_value *v);
 
 /*
  * Prepares the outgoing connections of a migrating application. Adds a claim, held for target node `dst`,
@@ -60,7 +60,7 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
  * Returns a port that the application listens on and that the operator pinned to this node, or 0 if there
  * is none.
  */
-uint16_t claims_pinned(struct claims *c, const char *app, bool *udp);
+uint16_t claims_find_pinned_port(struct claims *c, const char *app, bool *udp);
 /*
  * Returns true, with an explanation in `why`, if the application attached its own reuseport BPF program
  * (SO_ATTACH_REUSEPORT_*). CRIU cannot preserve such a program.
@@ -76,7 +76,7 @@ bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, siz
  */
 int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const char *app);
 /* Returns true if the application has connections or sockets that claims_outgoing_hold() did not cover. */
-bool claims_outgoing_unheld(struct claims *c, const char *app);
+bool claims_has_unheld_outgoing(struct claims *c, const char *app);
 
 /*
  * Adds the removal of an exited application's claims to the batch that frees its name, so that a successor
@@ -99,7 +99,7 @@ void claims_prepare_delivery(struct claims *c, const char *app);
  * Called by the data path once a port's default responder has applied this node's claim. A process may be
  * waiting for that.
  */
-void claims_answer(struct claims *c);
+void claims_answer_packet(struct claims *c);
 /* Called by the data path to reread the kernel's sockets and reconcile the claims. */
 void claims_resync(struct claims *c);
 
@@ -118,7 +118,7 @@ bool claims_group_conflict(const struct claims *c, const char *app, uint32_t nod
  * Returns the number of connections that a local backend has on its load-balanced ports, -EBUSY if it still
  * receives new clients, or another -errno.
  */
-int claims_group_connections(const struct claims *c, const char *app);
+int claims_group_count_connections(const struct claims *c, const char *app);
 /* Returns true if one more load-balanced port on all VIPs would exceed the limit. */
 bool claims_group_at_limit(const struct claims *c);
 

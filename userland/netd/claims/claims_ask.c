@@ -95,9 +95,9 @@ static int verdict(struct claims *c, const struct claims_sock *s)
 	struct port_key k = {.proto = s->proto, .port = s->port};
 	int rc = 0;
 
-	k.node = claims_group_member(c, s->app);
+	k.node = claims_group_find_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
-		int one = claims_sock_covers(c, s, &k) ? claims_key_verdict(c, &k, s) : 0;
+		int one = claims_socket_covers_port(c, s, &k) ? claims_judge_port(c, &k, s) : 0;
 
 		if (one == EADDRINUSE)
 			return one;
@@ -132,12 +132,12 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 	return true;
 }
 
-void claims_ask_check(struct claims *c)
+void claims_requests_check(struct claims *c)
 {
 	struct claims_asks *a = c->asks;
 	struct ask **at = a ? &a->all : NULL;
 
-	if (!a || !datapath_synced(c->netd->datapath))
+	if (!a || !datapath_is_synced(c->netd->datapath))
 		return;
 	while (*at) {
 		if (decide(a, *at))
@@ -153,8 +153,8 @@ static void handle_claim_request(struct claims_asks *a, struct notice *n)
 	struct ask *ask;
 
 	n->sock.expected_ms = now_ms(a) + a->limit_ms + EXPECT_MS;
-	ask = claims_procs_app(n->sock.cgroup, n->sock.app) ? calloc(1, sizeof(*ask)) : NULL;
-	if (!ask || claims_socks_expect(c, &n->sock, n->six, n->addr)) {
+	ask = claims_find_app_of_cgroup(n->sock.cgroup, n->sock.app) ? calloc(1, sizeof(*ask)) : NULL;
+	if (!ask || claims_sockets_expect_restored(c, &n->sock, n->six, n->addr)) {
 		free(ask);
 		answer(a, n->id, 0); /* the port is claimed on the listen event instead */
 		return;
@@ -163,7 +163,7 @@ static void handle_claim_request(struct claims_asks *a, struct notice *n)
 	ask->cookie = n->sock.cookie;
 	ask->next = a->all;
 	a->all = ask;
-	claims_schedule(c, 0);
+	claims_schedule_update(c, 0);
 }
 
 static void handle_request_ended(struct claims_asks *a, const struct notice *n)
@@ -268,7 +268,7 @@ static void on_tick(void *arg)
 }
 
 /* ---- open and close ---- */
-int claims_ask_open(struct claims *c)
+int claims_requests_open(struct claims *c)
 {
 	struct claims_asks *a = calloc(1, sizeof(*a));
 	int err;
@@ -298,7 +298,7 @@ static void on_closed(uv_handle_t *handle)
 	free(handle->data);
 }
 
-void claims_ask_close(struct claims *c, bool grant)
+void claims_requests_close(struct claims *c, bool grant)
 {
 	struct claims_asks *a = c->asks;
 

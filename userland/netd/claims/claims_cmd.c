@@ -60,7 +60,7 @@ static json_t *vip_text(struct netd *n, uint8_t index)
 	return json_string(ipaddr_text(&addr));
 }
 
-struct ipaddr claims_addr(uint8_t family, const struct port_value *v)
+struct ipaddr claims_vip_address(uint8_t family, const struct port_value *v)
 {
 	return ipaddr_of(family, family == DIP_INET6 ? v->addr6 : v->addr);
 }
@@ -70,7 +70,7 @@ static struct ipaddr bound_addr(struct netd *n, const struct port_key *k, const 
 {
 	const struct vip_key *vip = vip_of(n, k->vip);
 
-	return claims_addr(vip ? vip->family : v->addr[0] ? DIP_INET : DIP_INET6, v);
+	return claims_vip_address(vip ? vip->family : v->addr[0] ? DIP_INET : DIP_INET6, v);
 }
 
 json_t *claims_port_json(struct netd *n, const struct kddm_object *obj)
@@ -84,14 +84,14 @@ json_t *claims_port_json(struct netd *n, const struct kddm_object *obj)
 	addr = bound_addr(n, k, &v);
 	o = json_pack("{ss,so,ss,si,ss,ss,si,ss,ss,si,sI}", "proto", k->proto == IPPROTO_UDP ? "udp" : "tcp",
 		      "vip", vip_text(n, k->vip), "addr", ipaddr_text(&addr), "port", k->port, "node",
-		      member_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm", v.comm,
+		      member_node_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm", v.comm,
 		      "state", state_name(k, &v, obj->owner), "share", claims_group_percent(n, obj), "epoch",
 		      (json_int_t)obj->epoch);
 	if (port_is_member(obj))
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
-	ctl_time_set(o, "since", v.since_ms);
+	ctl_set_time_field(o, "since", v.since_ms);
 	if (v.state == PORT_HOLD)
-		json_object_set_new(o, "next", json_string(member_name(n->member, v.next)));
+		json_object_set_new(o, "next", json_string(member_node_name(n->member, v.next)));
 	return o;
 }
 
@@ -137,7 +137,7 @@ static void add_lessee(void *arg, const struct member_node *node)
 
 	if (l->node && l->node != number)
 		return;
-	ranges = ephemeral_ports_ranges(l->n->datapath, number, l->port);
+	ranges = ephemeral_ports_list_ranges(l->n->datapath, number, l->port);
 	if (!ranges)
 		return;
 	o = json_pack("{ss,sn,ss,si,ss,ss,si,ss,ss,si,si,sn,ss}", "proto", "any", "vip", "addr", "", "port",
@@ -155,12 +155,12 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	uint32_t number = node ? member_find(n->member, node) : 0;
+	uint32_t number = node ? member_find_node(n->member, node) : 0;
 	const struct kddm_object *obj, **all;
 	json_t *list = json_array();
 	size_t count = 0;
 
-	if (!bad && app && !objects_app(&n->sets, app, NULL, NULL)) {
+	if (!bad && app && !objects_read_app(&n->sets, app, NULL, NULL)) {
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
 			 "there is no application %s", app);
 		json_decref(list);
@@ -174,7 +174,7 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 		json_decref(list);
 		return;
 	}
-	all = calloc(kddm_count(n->sets.ports) + 1, sizeof(*all));
+	all = calloc(kddm_count_objects(n->sets.ports) + 1, sizeof(*all));
 	kddm_for_each(n->sets.ports, obj) if (all && matches_filter(obj, port, number, app))
 		all[count++] = obj;
 	if (all)
@@ -183,8 +183,9 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 		json_array_append_new(list, claims_port_json(n, all[i]));
 	free(all);
 	if (!app)
-		member_each(n->member, add_lessee, &(struct lessees){n, list, (uint16_t)port, number});
-	ctl_ok(ctl, list);
+		member_for_each_node(n->member, add_lessee,
+				     &(struct lessees){n, list, (uint16_t)port, number});
+	ctl_reply_ok(ctl, list);
 }
 
 /* ---- pinned claims ---- */
@@ -231,7 +232,7 @@ static void pin_applied(void *arg, int status)
 {
 	struct pin *p = arg;
 
-	ctl_ok(p->ctl, pin_result(p));
+	ctl_reply_ok(p->ctl, pin_result(p));
 	pin_free(p);
 }
 
@@ -279,7 +280,7 @@ static bool pin_keys(struct pin *p)
 
 	if (vip && !ipaddr_parse(vip, &want))
 		return false;
-	max = (size_t)DATAPATH_VIPS * (p->last - p->first + 1u) + kddm_count(n->sets.ports);
+	max = (size_t)DATAPATH_VIPS * (p->last - p->first + 1u) + kddm_count_objects(n->sets.ports);
 	p->key = calloc(max, sizeof(*p->key));
 	kddm_for_each(n->sets.vips, obj)
 	{
@@ -306,9 +307,9 @@ static bool pin_keys(struct pin *p)
 /* Returns 0 if the pin can be added, 1 if it already exists, or -1 after sending an error reply. */
 static int pin_conflict(struct pin *p, const struct port_key *k)
 {
-	const struct kddm_object *obj = claims_group_taken(p->c, k, p->node)
+	const struct kddm_object *obj = claims_group_find_conflict(p->c, k, p->node)
 						?: kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
-	const char *full = obj ? NULL : claims_group_full(p->c, k);
+	const char *full = obj ? NULL : claims_group_limit_text(p->c, k);
 	struct port_value v;
 
 	if (full)
@@ -329,11 +330,11 @@ static int pin_conflict(struct pin *p, const struct port_key *k)
 	if (v.flags & PORT_PINNED)
 		ctl_fail(p->ctl, CTL_FAILED, "remove the pin with `netctl port del` first",
 			 "port %u is already pinned to node %s", k->port,
-			 member_name(p->c->netd->member, v.node));
+			 member_node_name(p->c->netd->member, v.node));
 	else
 		ctl_fail(p->ctl, CTL_FAILED, "stop that application, or choose another port",
 			 "port %u belongs to %s on node %s", k->port, v.app,
-			 member_name(p->c->netd->member, v.node));
+			 member_node_name(p->c->netd->member, v.node));
 	return -1;
 }
 
@@ -366,9 +367,9 @@ static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k
 		return conflict < 0 ? -EBUSY : KDDM_NO_CHANGE;
 	v.share = p->share;
 	/* The pin of a dead node has no owner until that node returns and takes it. */
-	return kddm_grab(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
-			 p->share ? KDDM_ANY : KDDM_ABSENT,
-			 member_alive(p->c->netd->member, p->node) ? p->node : 0);
+	return kddm_grab_object(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
+				p->share ? KDDM_ANY : KDDM_ABSENT,
+				member_node_is_alive(p->c->netd->member, p->node) ? p->node : 0);
 }
 
 static int pin_fill(void *arg, struct kddm_batch *b)
@@ -398,12 +399,13 @@ static void pin_submit(struct pin *p)
 /* Returns the node that must release the port, or 0 if there is none. */
 static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 {
-	uint32_t lessee = port > p->last ? 0 : ephemeral_ports_lessee(p->c->netd->datapath, (uint16_t)port);
+	uint32_t lessee = port > p->last ? 0
+					 : ephemeral_ports_find_lessee(p->c->netd->datapath, (uint16_t)port);
 
 	for (size_t i = 0; i < p->n && lessee && lessee != p->node; i++)
 		if (p->key[i].port == port &&
 		    !kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])) &&
-		    !claims_group_any(p->c, &p->key[i]))
+		    !claims_port_has_backend(p->c, &p->key[i]))
 			return lessee;
 	return 0;
 }
@@ -412,7 +414,8 @@ static void report_not_released(struct pin *p, int status, json_t *answer)
 {
 	uint16_t used = (uint16_t)field_int(answer, "used");
 	struct netd *n = p->c->netd;
-	const char *lessee = used ? member_name(n->member, ephemeral_ports_lessee(n->datapath, used)) : "";
+	const char *lessee =
+		used ? member_node_name(n->member, ephemeral_ports_find_lessee(n->datapath, used)) : "";
 
 	if (p->refused)
 		return;
@@ -460,8 +463,8 @@ static void pin_add(struct pin *p)
 		if (!lessee)
 			continue;
 		p->asked++;
-		claims_lent_take(p->c, lessee, p->key->proto, (uint16_t)first, (uint16_t)(end - 1),
-				 on_release_reply, p);
+		claims_request_port_release(p->c, lessee, p->key->proto, (uint16_t)first, (uint16_t)(end - 1),
+					    on_release_reply, p);
 	}
 	if (!p->asked)
 		pin_submit(p);
@@ -473,7 +476,7 @@ static bool exceeds_group_limit(const struct pin *p)
 	size_t more = 0;
 
 	for (size_t i = 0; i < p->n; i++)
-		more += !claims_group_any(p->c, &p->key[i]);
+		more += !claims_port_has_backend(p->c, &p->key[i]);
 	return more && claims_group_count(p->c) + more > DIP_GROUPS;
 }
 
@@ -520,7 +523,7 @@ static bool pin_parse(struct pin *p, json_t *args)
 
 	p->vip = ctl_arg_string(args, "vip", "", &bad);
 	p->proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP;
-	p->node = node[0] ? member_find(m, node) : 0;
+	p->node = node[0] ? member_find_node(m, node) : 0;
 	p->share = p->add && share ? (uint16_t)(weight + 1) : 0;
 	p->first = (uint16_t)port;
 	p->last = (uint16_t)last;
@@ -533,7 +536,7 @@ static bool pin_parse(struct pin *p, json_t *args)
 			 PORT_WEIGHT_MAX);
 	else if (node[0] && !p->node)
 		ctl_fail(p->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s", node);
-	else if (p->add && member_witness(m, p->node))
+	else if (p->add && member_node_is_witness(m, p->node))
 		ctl_fail(p->ctl, CTL_FAILED, "choose another node", "%s is a witness and cannot serve ports",
 			 node);
 	else if (last - port >= PIN_RANGE)
@@ -597,13 +600,13 @@ static void cmd_port_del(void *arg, struct ctl_request *ctl, json_t *args)
 static void cmd_port_add_check(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl, .add = true}, args))
-		ctl_ok(ctl, NULL);
+		ctl_reply_ok(ctl, NULL);
 }
 
 static void cmd_port_del_check(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl}, args))
-		ctl_ok(ctl, NULL);
+		ctl_reply_ok(ctl, NULL);
 }
 
 void claims_cmd_start(struct claims *c)

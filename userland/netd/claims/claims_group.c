@@ -64,9 +64,9 @@ static uint16_t weight_of(struct netd *n, const struct port_key *k, const struct
 {
 	struct app_value a;
 
-	if (v->flags & PORT_QUIET || !v->share || member_drained(n->member, v->node) ||
-	    links_cut_off(n->datapath, v->node) & 1u << k->vip ||
-	    (objects_app(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
+	if (v->flags & PORT_QUIET || !v->share || member_node_is_drained(n->member, v->node) ||
+	    links_cut_off_vips(n->datapath, v->node) & 1u << k->vip ||
+	    (objects_read_app(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
 		return 0;
 	return (uint16_t)(v->share - 1);
 }
@@ -197,7 +197,7 @@ static void on_responders_applied(void *arg, int status)
 	g->opens = 0;
 	if (!g->stopped) {
 		wait_for_responders(g);
-		claims_answer(g->claims);
+		claims_answer_packet(g->claims);
 	}
 	put(g);
 }
@@ -211,7 +211,7 @@ static void wait_for_responders(struct claims_groups *g)
 	kddm_wait_applied(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, on_responders_applied, g);
 }
 
-bool claims_group_open(const struct claims *c, const struct port_key *k)
+bool claims_group_accepts_members(const struct claims *c, const struct port_key *k)
 {
 	struct port_key whole = *k;
 
@@ -254,7 +254,7 @@ static void all_applied(void *arg, int status)
 	struct claims_groups *g = arg;
 
 	if (!status && !g->stopped) {
-		claims_share_synced(g->claims, on_tables_synced, g);
+		claims_share_on_synced(g->claims, on_tables_synced, g);
 		return;
 	}
 	g->waits = false;
@@ -362,8 +362,8 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 			    .version = obj->version};
 	object_read(obj, &h->ring, sizeof(h->ring));
 	if ((h->port.proto == IPPROTO_TCP &&
-	     sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN,
-			   mark_used_bucket, h)) ||
+	     sockdiag_dump(datapath_get_sock_diag(c->netd->datapath), IPPROTO_TCP,
+			   SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, mark_used_bucket, h)) ||
 	    !datapath_group_forget_begin(c->netd->datapath, forget_ms(c->netd))) {
 		free(h);
 		return;
@@ -379,7 +379,7 @@ static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int
 {
 	const struct port_ring *r = ring->value;
 	struct port_key k = *(const struct port_key *)ring->key;
-	uint32_t self = datapath_self(n->datapath);
+	uint32_t self = datapath_own_node(n->datapath);
 	const struct kddm_object *claim;
 	struct port_value v;
 
@@ -390,7 +390,7 @@ static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int
 	if (!claim)
 		return true;
 	object_read(claim, &v, sizeof(v));
-	return v.node == self && v.state == PORT_OWNED && !objects_move(&n->sets, v.app, NULL, NULL);
+	return v.node == self && v.state == PORT_OWNED && !objects_read_move(&n->sets, v.app, NULL, NULL);
 }
 
 static void forget_all(struct claims_groups *g)
@@ -429,10 +429,10 @@ static bool is_writer(struct netd *n)
 		const struct node_info *info = nodes_get(nodes, *(const uint32_t *)obj->key);
 
 		if (info && nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
-		    info->number < datapath_self(n->datapath))
+		    info->number < datapath_own_node(n->datapath))
 			return false;
 	}
-	return datapath_self(n->datapath);
+	return datapath_own_node(n->datapath);
 }
 
 static bool any_shared(struct netd *n)
@@ -466,7 +466,7 @@ static void on_update_timer(uv_timer_t *t)
 	struct claims_groups *g = t->data;
 	struct netd *n = netd_of(g);
 
-	if (!datapath_synced(n->datapath) || !any_shared(n))
+	if (!datapath_is_synced(n->datapath) || !any_shared(n))
 		return;
 	uv_timer_start(t, on_update_timer, TICK_MS, 0);
 	forget_all(g);
@@ -498,7 +498,7 @@ static void port_inserted(void *arg, const struct kddm_object *obj)
 {
 	struct claims_groups *g = arg;
 
-	if (port_is_ring(obj) && datapath_synced(netd_of(g)->datapath)) {
+	if (port_is_ring(obj) && datapath_is_synced(netd_of(g)->datapath)) {
 		g->made = obj->version;
 		wait_for_responders(g);
 	}
@@ -534,7 +534,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	object_read(obj, &is, sizeof(is));
 	if (!is.share)
 		return;
-	objects_name(obj, app);
+	objects_key_to_name(obj, app);
 	if (was.share != is.share)
 		claims_recheck_app(g->claims, app);
 	claims_group_update(g->claims);
@@ -567,9 +567,9 @@ int claims_group_start(struct claims *c)
 	c->groups = g;
 	uv_timer_init(c->netd->loop, &g->look);
 	g->look.data = g;
-	return kddm_link(c->netd->sets.ports, &port_linker, g)
-		       ?: kddm_link(c->netd->sets.apps, &app_linker, g)
- ?: kddm_link(kddm_set_by_id(c->netd->kddm, OBJECT_CONF), &conf_linker, g);
+	return kddm_add_observer(c->netd->sets.ports, &port_linker, g)
+		       ?: kddm_add_observer(c->netd->sets.apps, &app_linker, g)
+ ?: kddm_add_observer(kddm_set_by_id(c->netd->kddm, OBJECT_CONF), &conf_linker, g);
 }
 
 static void on_closed(uv_handle_t *handle)

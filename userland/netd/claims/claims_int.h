@@ -84,7 +84,7 @@ struct claims {
 };
 
 /* claims_socks.c */
-void claims_socks_event(struct claims *c, const struct dip_event *ev);
+void claims_sockets_handle_event(struct claims *c, const struct dip_event *ev);
 void claims_socks_scan(struct claims *c);
 void claims_socks_clear(struct claims *c);
 struct claims_sock *claims_socks_find(struct claims *c, uint64_t cookie);
@@ -92,7 +92,8 @@ struct claims_sock *claims_socks_find(struct claims *c, uint64_t cookie);
  * Adds a socket that is about to listen or bind; `probe` supplies all fields except the address. Returns
  * -EINVAL for a loopback address.
  */
-int claims_socks_expect(struct claims *c, const struct claims_sock *probe, bool six, const void *addr);
+int claims_sockets_expect_restored(struct claims *c, const struct claims_sock *probe, bool six,
+				   const void *addr);
 /* Removes an expected socket that will not listen or bind after all. */
 void claims_socks_forget(struct claims *c, uint64_t cookie);
 void claims_socks_expire(struct claims *c, uint64_t now_ms);
@@ -105,22 +106,22 @@ void claims_socks_expire(struct claims *c, uint64_t now_ms);
  * Returns true if netd is not in the initial PID namespace. The PIDs in events are then unusable and must
  * be looked up.
  */
-bool claims_procs_foreign(void);
+bool claims_pid_namespace_is_nested(void);
 /* Fills in the missing fields of all unresolved sockets in one pass. */
 void claims_procs_resolve(struct claims *c);
 
 /* claims.c */
-void claims_sock_changed(struct claims *c, const struct claims_sock *s);
-void claims_schedule(struct claims *c, unsigned int ms);
-bool claims_sock_covers(const struct claims *c, const struct claims_sock *s, const struct port_key *k);
+void claims_on_socket_changed(struct claims *c, const struct claims_sock *s);
+void claims_schedule_update(struct claims *c, unsigned int ms);
+bool claims_socket_covers_port(const struct claims *c, const struct claims_sock *s, const struct port_key *k);
 
 /* claims_outgoing.c */
 /* Periodically marks this node's source port claims for a recheck. Returns true if there are any. */
 bool claims_outgoing_poll(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k));
 /* Returns true if a socket still uses the port. */
-bool claims_outgoing_alive(struct claims *c, const struct port_key *k);
+bool claims_outgoing_is_alive(struct claims *c, const struct port_key *k);
 /* Returns true if a process has an open connection on the port. */
-bool claims_outgoing_held(struct claims *c, const struct port_key *k);
+bool claims_outgoing_is_held(struct claims *c, const struct port_key *k);
 /*
  * Adds the removal of a claim to the batch, with flow exceptions for connections that are still closing.
  * Returns 0 or -errno.
@@ -136,33 +137,33 @@ int claims_outgoing_publish(struct claims *c, struct kddm_batch *b, const struct
  * Returns 0 if the socket may use the port, EADDRINUSE if it may not, or EINPROGRESS if that is still
  * undecided.
  */
-int claims_key_verdict(struct claims *c, const struct port_key *k, const struct claims_sock *s);
+int claims_judge_port(struct claims *c, const struct port_key *k, const struct claims_sock *s);
 
 /* claims_ask.c */
 /* Returns -ENOENT if the ssi_core module is not loaded. */
-int claims_ask_open(struct claims *c);
-void claims_ask_close(struct claims *c, bool grant); /* grant: let waiting processes proceed */
+int claims_requests_open(struct claims *c);
+void claims_requests_close(struct claims *c, bool grant); /* grant: let waiting processes proceed */
 /* Answers all pending requests that can be decided. */
-void claims_ask_check(struct claims *c);
+void claims_requests_check(struct claims *c);
 
 /* claims_lent.c */
-int claims_lent_start(struct claims *c);
-void claims_lent_stop(struct claims *c);
+int claims_loans_start(struct claims *c);
+void claims_loans_stop(struct claims *c);
 /*
  * Checks whether an unclaimed port may be claimed. Returns 0 if so, EADDRINUSE if the leasing node has an
  * outgoing connection on it, or EINPROGRESS while that node is being asked; the port's sockets are
  * rechecked after its reply.
  */
-int claims_lent_ask(struct claims *c, const struct port_key *k);
+int claims_loan_request(struct claims *c, const struct port_key *k);
 /*
  * Asks `lessee` to release the ports `first` to `last`, all or none. The reply is {"given": true} on
  * success; otherwise "used" may name a port in use. The caller must claim the ports within
  * EPHEMERAL_PORTS_GIVEN_MS.
  */
-void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first, uint16_t last,
-		      peer_answer_fn *done, void *arg);
+void claims_request_port_release(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first,
+				 uint16_t last, peer_answer_fn *done, void *arg);
 /* Returns true if the leasing node replied that the port is in use. */
-bool claims_lent_used(struct claims *c, const struct port_key *k);
+bool claims_lent_port_is_used(struct claims *c, const struct port_key *k);
 
 /* claims_group.c */
 int claims_group_start(struct claims *c);
@@ -170,26 +171,27 @@ void claims_group_stop(struct claims *c);
 /* Schedules a ring update because the backends or their properties may have changed. */
 void claims_group_update(struct claims *c);
 /* Returns true once the default responders have the port's ring. The backend's listen() may then return. */
-bool claims_group_open(const struct claims *c, const struct port_key *k);
+bool claims_group_accepts_members(const struct claims *c, const struct port_key *k);
 /* Returns true if this is the first claim of a load-balanced port that has no ring yet. */
 bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member);
 /* Returns the number of load-balanced ports, counted once per VIP. */
 size_t claims_group_count(const struct claims *c);
 /* Returns a description of the limit that prevents this new backend claim, or NULL if none does. */
-const char *claims_group_full(const struct claims *c, const struct port_key *k);
+const char *claims_group_limit_text(const struct claims *c, const struct port_key *k);
 /* Returns the `node` field for the application's claim keys, or 0 if its ports are not load-balanced. */
-uint16_t claims_group_member(const struct claims *c, const char *app);
+uint16_t claims_group_find_member(const struct claims *c, const char *app);
 /* Fills in the weight and flags of a backend's claim. v->app must be set. */
-void claims_group_value(const struct claims *c, struct port_value *v);
+void claims_group_fill_value(const struct claims *c, struct port_value *v);
 /* Returns the percentage of clients that a backend receives, or 0 for a port with a single owner. */
 int claims_group_percent(struct netd *n, const struct kddm_object *port);
 /*
  * Returns the claim that prevents this backend from joining the port (an exclusive owner, or another
  * backend on `node`), or NULL.
  */
-const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k, uint32_t node);
+const struct kddm_object *claims_group_find_conflict(const struct claims *c, const struct port_key *k,
+						     uint32_t node);
 /* Given a backend's key, returns true if the port already has a backend. */
-bool claims_group_any(const struct claims *c, const struct port_key *k);
+bool claims_port_has_backend(const struct claims *c, const struct port_key *k);
 
 /* claims_share.c */
 int claims_share_start(struct claims *c);
@@ -198,7 +200,7 @@ int claims_share_start(struct claims *c);
  * node that is out of date or did not respond, or NULL.
  */
 typedef void claims_share_fn(void *arg, const char *node);
-void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg);
+void claims_share_on_synced(struct claims *c, claims_share_fn *done, void *arg);
 
 /* claims_reuseport.c */
 /* Called when a socket enters or leaves the socket table. */

@@ -31,7 +31,7 @@
 
 struct claims_lent {
 	struct claims_lent *next;
-	struct claims *c; /* NULL after claims_lent_stop() */
+	struct claims *c; /* NULL after claims_loans_stop() */
 	uint16_t port;
 	uint8_t proto;
 	struct claims_loan loan; /* times are uv_now() values */
@@ -43,7 +43,7 @@ static struct claims_lent **lent_at(struct claims *c, const struct port_key *k)
 	struct claims_lent **at = &c->lent, *l;
 
 	while ((l = *at) && (l->port != k->port || l->proto != k->proto)) {
-		if (claims_rule_lent_expired(&l->loan, uv_now(c->netd->loop))) {
+		if (claims_loan_has_expired(&l->loan, uv_now(c->netd->loop))) {
 			*at = l->next;
 			free(l);
 		} else {
@@ -73,13 +73,13 @@ static void on_reply(void *arg, int status, json_t *answer)
 		free(l);
 		return;
 	}
-	claims_rule_lent_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
+	claims_record_loan_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
 	if (status)
 		return;
 	for (s = c->by_port[l->port % CLAIMS_CHAINS]; s; s = s->next_port)
 		if (s->port == l->port && s->proto == l->proto)
-			claims_sock_changed(c, s);
-	claims_schedule(c, 0);
+			claims_on_socket_changed(c, s);
+	claims_schedule_update(c, 0);
 }
 
 static void ask(struct claims *c, struct claims_lent **at, const struct port_key *k, uint32_t lessee)
@@ -99,8 +99,8 @@ static void ask(struct claims *c, struct claims_lent **at, const struct port_key
 	json_decref(request);
 }
 
-void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first, uint16_t last,
-		      peer_answer_fn *done, void *arg)
+void claims_request_port_release(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first,
+				 uint16_t last, peer_answer_fn *done, void *arg)
 {
 	json_t *request = json_pack("{si,si,si}", "proto", proto, "port", first, "last", last);
 
@@ -108,17 +108,18 @@ void claims_lent_take(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t
 	json_decref(request);
 }
 
-int claims_lent_ask(struct claims *c, const struct port_key *k)
+int claims_loan_request(struct claims *c, const struct port_key *k)
 {
-	uint32_t lessee = k->vip == PORT_VIP_LOCAL ? 0 : ephemeral_ports_lessee(c->netd->datapath, k->port);
+	uint32_t lessee = k->vip == PORT_VIP_LOCAL ? 0
+						   : ephemeral_ports_find_lessee(c->netd->datapath, k->port);
 	struct claims_lent *l;
 	int rc;
 
 	/* If the port is already load-balanced, the leasing node would report its own backend as a user. */
-	if (!lessee || lessee == datapath_self(c->netd->datapath) || claims_group_any(c, k))
+	if (!lessee || lessee == datapath_own_node(c->netd->datapath) || claims_port_has_backend(c, k))
 		return 0;
 	l = *lent_at(c, k);
-	rc = claims_rule_lent(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
+	rc = claims_decide_loan_action(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
 	if (rc != EAGAIN)
 		return rc;
 	if (l)
@@ -127,14 +128,14 @@ int claims_lent_ask(struct claims *c, const struct port_key *k)
 	return EINPROGRESS;
 }
 
-bool claims_lent_used(struct claims *c, const struct port_key *k)
+bool claims_lent_port_is_used(struct claims *c, const struct port_key *k)
 {
 	const struct claims_lent *l = *lent_at(c, k);
 
 	return l && l->loan.state == LENT_USED;
 }
 
-void claims_lent_stop(struct claims *c)
+void claims_loans_stop(struct claims *c)
 {
 	struct claims_lent *l;
 
@@ -168,7 +169,7 @@ static void find_used_port(void *arg, const struct sockdiag_sock *d)
 	if (g->used || d->port < g->first || d->port > g->last || d->state == TIME_WAIT)
 		return;
 	if (vips_find(g->c->netd->datapath, &d->addr) ||
-	    (ipaddr_any(&d->addr) && claims_procs_app(d->cgroup, app)))
+	    (ipaddr_any(&d->addr) && claims_find_app_of_cgroup(d->cgroup, app)))
 		g->used = d->port;
 }
 
@@ -184,9 +185,9 @@ static void check_and_reply(uv_timer_t *t)
 	int err = -ESHUTDOWN;
 
 	if (!g->c->stopped)
-		err = sockdiag_dump(datapath_diag(dp), g->proto, SOCKDIAG_ALL, find_used_port, g);
+		err = sockdiag_dump(datapath_get_sock_diag(dp), g->proto, SOCKDIAG_ALL, find_used_port, g);
 	if (err || g->used)
-		ephemeral_ports_keep(dp, g->first, g->last);
+		ephemeral_ports_keep_reserved(dp, g->first, g->last);
 	if (!g->c->stopped)
 		peer_call_answer(g->call, json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
 	if (!--g->c->refs)
@@ -199,7 +200,7 @@ static bool all_ours(const struct datapath *dp, int first, int last)
 	if (first < 1 || last < first || last > 65535)
 		return false;
 	for (int port = first; port <= last; port++)
-		if (ephemeral_ports_lessee(dp, (uint16_t)port) != datapath_self(dp))
+		if (ephemeral_ports_find_lessee(dp, (uint16_t)port) != datapath_own_node(dp))
 			return false;
 	return true;
 }
@@ -216,7 +217,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 		last = first;
 	g = calloc(1, sizeof(*g));
 	if (!g || (proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
-	    ephemeral_ports_give(dp, (uint16_t)first, (uint16_t)last)) {
+	    ephemeral_ports_reserve_for_peer(dp, (uint16_t)first, (uint16_t)last)) {
 		free(g);
 		peer_call_answer(call, json_pack("{sb}", "given", false));
 		return;
@@ -232,7 +233,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	uv_timer_start(&g->timer, check_and_reply, CHECK_DELAY_MS, 0);
 }
 
-int claims_lent_start(struct claims *c)
+int claims_loans_start(struct claims *c)
 {
-	return peer_handle(c->netd->peers, "port-give", on_give, c);
+	return peer_register_handler(c->netd->peers, "port-give", on_give, c);
 }

@@ -12,25 +12,26 @@
 #include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/sets/port_ring.h"
 
-uint16_t claims_group_member(const struct claims *c, const char *app)
+uint16_t claims_group_find_member(const struct claims *c, const char *app)
 {
 	struct app_value a;
 
-	return objects_app(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
+	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
 }
 
-void claims_group_value(const struct claims *c, struct port_value *v)
+void claims_group_fill_value(const struct claims *c, struct port_value *v)
 {
 	struct app_value a;
 
 	v->flags &= (uint8_t)~(PORT_QUIET | PORT_CLIENT);
-	if (!objects_app(&c->netd->sets, v->app, &a, NULL))
+	if (!objects_read_app(&c->netd->sets, v->app, &a, NULL))
 		return;
 	v->share = a.share;
 	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
 }
 
-const struct kddm_object *claims_group_taken(const struct claims *c, const struct port_key *k, uint32_t node)
+const struct kddm_object *claims_group_find_conflict(const struct claims *c, const struct port_key *k,
+						     uint32_t node)
 {
 	struct port_key whole = *k;
 	const struct kddm_object *obj;
@@ -75,7 +76,7 @@ size_t claims_group_count(const struct claims *c)
 
 bool claims_group_at_limit(const struct claims *c)
 {
-	return claims_group_count(c) + kddm_count(c->netd->sets.vips) > DIP_GROUPS;
+	return claims_group_count(c) + kddm_count_objects(c->netd->sets.vips) > DIP_GROUPS;
 }
 
 /* Counts the claims for new load-balanced ports that precede `k` in the current batch. */
@@ -85,11 +86,11 @@ static size_t count_new_before(const struct claims *c, const struct port_key *k)
 
 	for (size_t i = 0; i < c->busy.n && memcmp(&c->busy.key[i], k, sizeof(*k)); i++)
 		n += c->busy.key[i].vip != PORT_VIP_LOCAL && c->busy.key[i].node &&
-		     !claims_group_any(c, &c->busy.key[i]);
+		     !claims_port_has_backend(c, &c->busy.key[i]);
 	return n;
 }
 
-const char *claims_group_full(const struct claims *c, const struct port_key *k)
+const char *claims_group_limit_text(const struct claims *c, const struct port_key *k)
 {
 	const struct kddm_object *obj;
 	size_t members = 0;
@@ -105,7 +106,7 @@ const char *claims_group_full(const struct claims *c, const struct port_key *k)
 	return NULL;
 }
 
-bool claims_group_any(const struct claims *c, const struct port_key *k)
+bool claims_port_has_backend(const struct claims *c, const struct port_key *k)
 {
 	const struct kddm_object *obj;
 
@@ -189,7 +190,7 @@ static void count_served(void *arg, const struct sockdiag_sock *d)
 	s->connections += claim && port_is_member(claim);
 }
 
-int claims_group_connections(const struct claims *c, const char *app)
+int claims_group_count_connections(const struct claims *c, const char *app)
 {
 	struct served s = {c, app, 0};
 	const struct kddm_object *obj;
@@ -200,7 +201,7 @@ int claims_group_connections(const struct claims *c, const char *app)
 		    takes_clients(c, obj))
 			return -EBUSY;
 	}
-	return sockdiag_dump(datapath_diag(c->netd->datapath), IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN,
-			     count_served, &s)
+	return sockdiag_dump(datapath_get_sock_diag(c->netd->datapath), IPPROTO_TCP,
+			     SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, count_served, &s)
 		       ?: s.connections;
 }

@@ -121,10 +121,11 @@ static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 	const struct datapath *dp = s->c->netd->datapath;
 	struct port_key k = {.proto = d->proto, .port = d->port};
 
-	if (d->rport || !ipaddr_any(&d->addr) || ephemeral_ports_lessee(dp, d->port) != datapath_self(dp))
+	if (d->rport || !ipaddr_any(&d->addr) ||
+	    ephemeral_ports_find_lessee(dp, d->port) != datapath_own_node(dp))
 		return;
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
-		const struct vip *v = vips_at(dp, k.vip);
+		const struct vip *v = vips_find_by_index(dp, k.vip);
 
 		if (v && v->exposed && has_family(d, v->key.family))
 			add_source_port(s, &k);
@@ -138,7 +139,7 @@ static void scan_own_socket(void *arg, const struct sockdiag_sock *d)
 	struct port_key k;
 
 	/* A socket without a cgroup is already closed and expects no reply. */
-	if (!d->cgroup || !claims_procs_app(d->cgroup, app) || strcmp(app, s->app))
+	if (!d->cgroup || !claims_find_app_of_cgroup(d->cgroup, app) || strcmp(app, s->app))
 		return;
 	if (!on_vip(s->c, d, &k)) {
 		add_wildcard_port(s, d);
@@ -158,7 +159,7 @@ static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 
 	if (!d->cgroup || !on_vip(s->c, d, &k) || !(has_key(s, &k) || is_claimed(s, &k, PORT_SOURCE)))
 		return;
-	claims_procs_app(d->cgroup, app);
+	claims_find_app_of_cgroup(d->cgroup, app);
 	if (!strcmp(app, s->app))
 		return;
 	if (!datapath_flow_key(s->c->netd->datapath, d, &conn.key)) {
@@ -171,7 +172,7 @@ static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 
 static int dump(struct claims *c, sockdiag_fn *fn, void *arg)
 {
-	struct sockdiag *diag = datapath_diag(c->netd->datapath);
+	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
 
 	return sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, fn, arg)
 		       ?: sockdiag_dump(diag, IPPROTO_UDP, SOCKDIAG_UDP, fn, arg);
@@ -189,7 +190,7 @@ static int add_exception(struct claims *c, struct kddm_batch *b, const struct cl
 {
 	char app[APP_NAME_MAX] = "";
 
-	claims_procs_app(conn->cgroup, app);
+	claims_find_app_of_cgroup(conn->cgroup, app);
 	return datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, conn->held);
 }
 
@@ -200,7 +201,8 @@ static bool any_claimed(const struct calls *s)
 
 	kddm_for_each(s->c->netd->sets.ports, obj)
 	{
-		if (obj->owner == datapath_self(s->c->netd->datapath) && is_claimed(s, obj->key, PORT_SOURCE))
+		if (obj->owner == datapath_own_node(s->c->netd->datapath) &&
+		    is_claimed(s, obj->key, PORT_SOURCE))
 			return true;
 	}
 	return false;
@@ -246,7 +248,7 @@ static int check_takeover(const struct calls *s, const struct kddm_object *obj, 
 			 *v.app ? v.app : "`netctl port add`");
 		return -EADDRINUSE;
 	}
-	if (v.state == PORT_OWNED && (v.node == datapath_self(dp) || v.flags & PORT_TOLD))
+	if (v.state == PORT_OWNED && (v.node == datapath_own_node(dp) || v.flags & PORT_TOLD))
 		return 0;
 	snprintf(why, size,
 		 "%s also uses source port %u and is being migrated, or its node has not yet reported "
@@ -258,7 +260,7 @@ static int check_takeover(const struct calls *s, const struct kddm_object *obj, 
 int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app, uint32_t dst, char *why,
 			 size_t size)
 {
-	uint32_t self = datapath_self(c->netd->datapath);
+	uint32_t self = datapath_own_node(c->netd->datapath);
 	struct kddm_set *flows = c->netd->sets.flows;
 	struct calls s = {.c = c, .app = app};
 	struct port_value v = {.node = (uint16_t)self,
@@ -277,8 +279,8 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
 
 		err = obj ? check_takeover(&s, obj, why, size) : 0;
 		if (!err)
-			err = kddm_grab(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
-					obj ? obj->version : KDDM_ABSENT, self);
+			err = kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
+					       obj ? obj->version : KDDM_ABSENT, self);
 	}
 	/* Remove the exceptions last. Without them, the port's previous owner would reset the connections. */
 	for (size_t i = 0; i < s.n_own && !err; i++)
@@ -300,7 +302,7 @@ int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const
 	return rc < 0 ? rc : added;
 }
 
-bool claims_outgoing_unheld(struct claims *c, const char *app)
+bool claims_has_unheld_outgoing(struct claims *c, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
 	bool any = dump(c, scan_own_socket, &s) || s.n || s.n_own;
@@ -366,12 +368,12 @@ static int refresh(struct claims *c)
 	return err;
 }
 
-bool claims_outgoing_alive(struct claims *c, const struct port_key *k)
+bool claims_outgoing_is_alive(struct claims *c, const struct port_key *k)
 {
 	return refresh(c) || port_map_has(k->proto == IPPROTO_TCP ? &c->calls.tcp : &c->calls.udp, k->port);
 }
 
-bool claims_outgoing_held(struct claims *c, const struct port_key *k)
+bool claims_outgoing_is_held(struct claims *c, const struct port_key *k)
 {
 	return k->proto == IPPROTO_TCP && (refresh(c) || port_map_has(&c->calls.held, k->port));
 }
@@ -429,7 +431,7 @@ bool claims_outgoing_poll(struct claims *c, void (*mark)(struct claims *c, const
 	c->calls.fresh = false;
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		if (obj->owner != datapath_self(c->netd->datapath))
+		if (obj->owner != datapath_own_node(c->netd->datapath))
 			continue;
 		object_read(obj, &v, sizeof(v));
 		if (!(v.flags & PORT_SOURCE))

@@ -73,7 +73,7 @@ static bool app_of_group(uint64_t id, char app[APP_NAME_MAX])
 	return false;
 }
 
-bool claims_procs_app(uint64_t cgroup, char app[APP_NAME_MAX])
+bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX])
 {
 	/*
 	 * Cache the result: a cgroup never moves and its ID is never reused, and a host may have thousands
@@ -98,7 +98,7 @@ bool claims_procs_app(uint64_t cgroup, char app[APP_NAME_MAX])
 	return k->app[0];
 }
 
-bool claims_procs_foreign(void)
+bool claims_pid_namespace_is_nested(void)
 {
 	static int foreign = -1;
 	struct stat st;
@@ -120,7 +120,7 @@ static void diag_fn(void *arg, const struct sockdiag_sock *d)
 	if (s->only6 == d->only6)
 		return;
 	s->only6 = d->only6;
-	claims_sock_changed(c, s);
+	claims_on_socket_changed(c, s);
 }
 
 /* Sockets whose PID is unknown, sorted by inode. */
@@ -181,7 +181,7 @@ static void find_holders(struct claims *c, int below)
 
 void claims_procs_resolve(struct claims *c)
 {
-	struct sockdiag *diag = datapath_diag(c->netd->datapath);
+	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
 	bool any = false, inodes = false;
 	struct claims_sock *s;
 	int i;
@@ -207,5 +207,5 @@ void claims_procs_resolve(struct claims *c)
 		any |= s->resolve;
 	}
 	if (any)
-		claims_schedule(c, LIST_MS);
+		claims_schedule_update(c, LIST_MS);
 }

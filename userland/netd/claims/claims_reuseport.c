@@ -129,7 +129,7 @@ static bool is_member(const struct reuseport *r, const struct reuseport_group *g
 /* Registers all sockets of a group or changes nothing, because an omitted socket would receive no packets. */
 static int register_group(struct list *l, struct listed *s, size_t n, const char *app, bool rebuild)
 {
-	const struct reuseport *r = dip_bpf_reuseport(l->c->bpf);
+	const struct reuseport *r = dip_bpf_get_reuseport(l->c->bpf);
 	struct reuseport_group was = {}, now = {.n = (uint32_t)n};
 	int err = 0, any = -1;
 
@@ -185,7 +185,7 @@ static void update_group(struct list *l, struct listed *s, size_t n)
 		.settled = l->settled,
 		.came = app && l->came && !strcmp(l->came, app),
 	};
-	enum claims_group_action does = claims_rule_group(&g);
+	enum claims_group_action does = claims_decide_group_action(&g);
 	int err;
 
 	l->waits |= does == GROUP_WAITS;
@@ -197,7 +197,7 @@ static void update_group(struct list *l, struct listed *s, size_t n)
 	 * known.
 	 */
 	if (err && s->sock.chooser == REUSEPORT_OURS)
-		reuseport_set(dip_bpf_reuseport(l->c->bpf), &s->sock.key, &(struct reuseport_group){0});
+		reuseport_set(dip_bpf_get_reuseport(l->c->bpf), &s->sock.key, &(struct reuseport_group){0});
 	if (err && err != -ENOENT) /* -ENOENT: a socket just closed, and its event triggers a retry */
 		log_warn("%s: clients of UDP port %u may reach a different one of its %zu sockets after a "
 			 "migration: %s",
@@ -260,21 +260,21 @@ static bool update_groups(struct claims *c, const struct reuseport *r, const cha
 
 void claims_reuseport_update(struct claims *c)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
 	uint64_t now = uv_now(c->netd->loop);
 
 	if (!r)
 		return;
-	if (claims_rule_shared_due(&c->shared, now))
+	if (claims_shared_check_is_due(&c->shared, now))
 		claims_rule_shared_checked(&c->shared,
 					   update_groups(c, r, NULL, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
-		claims_schedule(c, (unsigned int)(c->shared.settled_ms - now));
+		claims_schedule_update(c, (unsigned int)(c->shared.settled_ms - now));
 }
 
 void claims_prepare_delivery(struct claims *c, const char *app)
 {
-	const struct reuseport *r = c && c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
+	const struct reuseport *r = c && c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
 	const struct claims_sock *s;
 	bool any = false;
 	int i;
@@ -304,7 +304,7 @@ static void find_own_program(void *arg, const struct reuseport_sock *s)
 
 bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, size_t size)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_reuseport(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
 	struct own_choice o = {.c = c, .app = app};
 	bool udp;
 

@@ -39,8 +39,8 @@ bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims
 	return s.proto != IPPROTO_UDP || !(ev->flags & DIP_EV_EPHEMERAL) || !ipaddr_any(&s.addr);
 }
 
-bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, const struct ipaddr *vip,
-			uint32_t self)
+bool claims_rule_socket_covers_port(const struct claims_sock *s, const struct port_key *k,
+				    const struct ipaddr *vip, uint32_t self)
 {
 	if (s->proto != k->proto || s->port != k->port)
 		return false;
@@ -55,14 +55,14 @@ bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, c
 
 /* ---- a port on a VIP ---- */
 
-bool claims_rule_reopens(const struct claims_port *p)
+bool claims_port_must_reopen(const struct claims_port *p)
 {
 	return p->claim.state == PORT_HOLD && p->claim.next == p->self && !p->claim_busy;
 }
 
 static bool is_pinned_or_held(const struct claims_port *p)
 {
-	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_rule_reopens(p));
+	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_port_must_reopen(p));
 }
 
 static enum claims_verdict verdict_without_socket(const struct claims_port *p)
@@ -89,7 +89,7 @@ static bool is_migrating(const struct claims_port *p)
 	return (p->claim.state == PORT_HOLD && p->claim.next == p->self) || p->sock_moves;
 }
 
-enum claims_verdict claims_rule_port(const struct claims_port *p)
+enum claims_verdict claims_decide_port_action(const struct claims_port *p)
 {
 	bool ours = p->claimed && p->owner == p->self;
 
@@ -104,7 +104,7 @@ enum claims_verdict claims_rule_port(const struct claims_port *p)
 	return is_migrating(p) ? CLAIMS_LEAVE : CLAIMS_LOST;
 }
 
-int claims_rule_answer(const struct claims_port *p, bool lent_used)
+int claims_decide_answer(const struct claims_port *p, bool lent_used)
 {
 	if (!p->claimed)
 		return lent_used ? EADDRINUSE : EINPROGRESS;
@@ -113,7 +113,7 @@ int claims_rule_answer(const struct claims_port *p, bool lent_used)
 	return is_migrating(p) || p->sock_strange ? 0 : EADDRINUSE;
 }
 
-void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32_t self)
+void claims_build_port_value(struct port_value *v, const struct claims_sock *s, uint32_t self)
 {
 	v->node = (uint16_t)self;
 	v->next = 0;
@@ -130,14 +130,14 @@ void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32
 
 /* ---- a port leased by another node ---- */
 
-bool claims_rule_lent_expired(const struct claims_loan *l, uint64_t now_ms)
+bool claims_loan_has_expired(const struct claims_loan *l, uint64_t now_ms)
 {
 	return l->state != LENT_ASKED && l->until_ms < now_ms;
 }
 
-int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms)
+int claims_decide_loan_action(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms)
 {
-	if (!l || claims_rule_lent_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
+	if (!l || claims_loan_has_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
 		return EAGAIN;
 	switch (l->state) {
 	case LENT_GIVEN:
@@ -149,7 +149,7 @@ int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_
 	}
 }
 
-void claims_rule_lent_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms)
+void claims_record_loan_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms)
 {
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
 	l->until_ms = now_ms + (status ? RETRY_MS : given ? GIVEN_MS : USED_MS);
@@ -166,7 +166,7 @@ void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms)
 		s->settled_ms = now_ms + SETTLE_MS;
 }
 
-bool claims_rule_shared_due(const struct claims_shared *s, uint64_t now_ms)
+bool claims_shared_check_is_due(const struct claims_shared *s, uint64_t now_ms)
 {
 	return s->state == SHARED_CHANGED || (s->state == SHARED_SETTLES && now_ms >= s->settled_ms);
 }
@@ -176,7 +176,7 @@ void claims_rule_shared_checked(struct claims_shared *s, bool waits)
 	s->state = waits ? SHARED_SETTLES : SHARED_KNOWN;
 }
 
-enum claims_group_action claims_rule_group(const struct claims_group *g)
+enum claims_group_action claims_decide_group_action(const struct claims_group *g)
 {
 	bool fresh = g->chooser == REUSEPORT_KERNEL;
 

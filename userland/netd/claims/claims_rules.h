@@ -46,8 +46,8 @@ bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims
  * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
  * an unknown VIP.
  */
-bool claims_rule_covers(const struct claims_sock *s, const struct port_key *k, const struct ipaddr *vip,
-			uint32_t self);
+bool claims_rule_socket_covers_port(const struct claims_sock *s, const struct port_key *k,
+				    const struct ipaddr *vip, uint32_t self);
 
 /* ---- a port on a VIP ---- */
 
@@ -79,20 +79,20 @@ enum claims_verdict {
 	CLAIMS_END_SERVED,   /* release it unless accepted connections remain */
 };
 
-enum claims_verdict claims_rule_port(const struct claims_port *p);
+enum claims_verdict claims_decide_port_action(const struct claims_port *p);
 /*
  * Returns true if the port is held for a checkpoint or restore that has finished, and must therefore
  * reopen.
  */
-bool claims_rule_reopens(const struct claims_port *p);
+bool claims_port_must_reopen(const struct claims_port *p);
 /*
  * Returns the reply for a process waiting in listen() or bind(): 0 if it has the port or needs no claim,
  * EADDRINUSE, or EINPROGRESS to keep waiting. `lent_used` means that the leasing node has an outgoing
  * connection on the port.
  */
-int claims_rule_answer(const struct claims_port *p, bool lent_used);
+int claims_decide_answer(const struct claims_port *p, bool lent_used);
 /* Sets the socket-related fields of a claim and leaves the other fields of `v` unchanged. */
-void claims_rule_value(struct port_value *v, const struct claims_sock *s, uint32_t self);
+void claims_build_port_value(struct port_value *v, const struct claims_sock *s, uint32_t self);
 
 /* ---- a port leased by another node ---- */
 
@@ -109,14 +109,14 @@ struct claims_loan {
 	uint64_t until_ms; /* expiry time; ignored in state LENT_ASKED */
 };
 
-bool claims_rule_lent_expired(const struct claims_loan *l, uint64_t now_ms);
+bool claims_loan_has_expired(const struct claims_loan *l, uint64_t now_ms);
 /*
  * Decides whether a port leased by `lessee` may be claimed. Returns 0, EADDRINUSE, EINPROGRESS, or EAGAIN
  * if the node must be asked first. `l` is NULL if it has not been asked.
  */
-int claims_rule_lent(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms);
+int claims_decide_loan_action(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms);
 /* Records the node's reply. `status` is the result of the peer request. */
-void claims_rule_lent_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms);
+void claims_record_loan_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms);
 
 /* ---- sockets that share a UDP port ---- */
 
@@ -134,7 +134,7 @@ struct claims_shared {
 
 void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms);
 /* Returns true if the reuseport groups are due for a check. */
-bool claims_rule_shared_due(const struct claims_shared *s, uint64_t now_ms);
+bool claims_shared_check_is_due(const struct claims_shared *s, uint64_t now_ms);
 /* Records a finished check. `waits` means that a group may still attach its own program. */
 void claims_rule_shared_checked(struct claims_shared *s, bool waits);
 
@@ -155,6 +155,6 @@ enum claims_group_action {
 	GROUP_REBUILD, /* netd's program selects; register all sockets */
 };
 
-enum claims_group_action claims_rule_group(const struct claims_group *g);
+enum claims_group_action claims_decide_group_action(const struct claims_group *g);
 
 #endif

@@ -25,7 +25,7 @@ static void on_replies(void *arg, json_t *answers)
 	free(ask);
 }
 
-void claims_share_synced(struct claims *c, claims_share_fn *done, void *arg)
+void claims_share_on_synced(struct claims *c, claims_share_fn *done, void *arg)
 {
 	struct share_ask *ask = malloc(sizeof(*ask));
 	json_t *request = json_object();
@@ -48,5 +48,5 @@ static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *
 
 int claims_share_start(struct claims *c)
 {
-	return peer_handle(c->netd->peers, "port-shares", on_ask, c);
+	return peer_register_handler(c->netd->peers, "port-shares", on_ask, c);
 }

@@ -61,7 +61,7 @@ static void sock_remove(struct claims *c, struct claims_sock **at)
 	*at = s->next;
 	unchain_port(c, s);
 	claims_reuseport_changed(c, s);
-	claims_sock_changed(c, s);
+	claims_on_socket_changed(c, s);
 	free(s);
 }
 
@@ -92,18 +92,19 @@ static struct claims_sock *sock_insert(struct claims *c, struct claims_sock prob
 	c->unresolved |= s->resolve;
 	chain_port(c, s);
 	claims_reuseport_changed(c, s);
-	claims_sock_changed(c, s);
+	claims_on_socket_changed(c, s);
 	return s;
 }
 
-int claims_socks_expect(struct claims *c, const struct claims_sock *probe, bool six, const void *addr)
+int claims_sockets_expect_restored(struct claims *c, const struct claims_sock *probe, bool six,
+				   const void *addr)
 {
 	struct claims_sock s = *probe;
 
 	s.addr = ipaddr_of(six ? DIP_INET6 : DIP_INET, addr);
 	if (ipaddr_loopback(&s.addr))
 		return -EINVAL;
-	if (claims_procs_foreign())
+	if (claims_pid_namespace_is_nested())
 		s.pid = 0;
 	s.resolve = !s.pid;
 	return sock_insert(c, s) ? 0 : -ENOMEM;
@@ -137,15 +138,15 @@ static void sock_begin(struct claims *c, const struct dip_event *ev)
 	struct claims_sock s;
 	bool fresh = !known;
 
-	if (!claims_rule_sock_from_event(ev, known, claims_procs_foreign(), &s) ||
-	    !claims_procs_app(ev->cgroup, s.app))
+	if (!claims_rule_sock_from_event(ev, known, claims_pid_namespace_is_nested(), &s) ||
+	    !claims_find_app_of_cgroup(ev->cgroup, s.app))
 		return;
 	/* Ignore the sockets that CRIU creates to probe kernel features. */
 	if (sock_insert(c, s) && fresh && s.loopback && ev->proto == IPPROTO_TCP && strcmp(s.comm, "criu"))
 		c->events->local(c->netd, s.app, s.proto, s.port);
 }
 
-void claims_socks_event(struct claims *c, const struct dip_event *ev)
+void claims_sockets_handle_event(struct claims *c, const struct dip_event *ev)
 {
 	char app[APP_NAME_MAX];
 
@@ -159,7 +160,7 @@ void claims_socks_event(struct claims *c, const struct dip_event *ev)
 		sock_end(c, ev->cookie);
 		break;
 	case DIP_EV_REFUSED:
-		if (!claims_procs_app(ev->cgroup, app))
+		if (!claims_find_app_of_cgroup(ev->cgroup, app))
 			strcpy(app, "?");
 		log_notice("%s (PID %u, %.16s) requested %s port %u, which node %s owns: address in use", app,
 			   ev->pid, ev->comm, ev->proto == IPPROTO_TCP ? "TCP" : "UDP", ev->port,
@@ -188,7 +189,7 @@ static bool has_claim(const struct claims *c, const struct claims_sock *s)
 	const struct kddm_object *obj;
 	struct port_value v;
 
-	k.node = claims_group_member(c, s->app);
+	k.node = claims_group_find_member(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		obj = kddm_find(c->netd->sets.ports, &k, sizeof(k));
 		if (!obj)
@@ -224,7 +225,7 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 		known->expected_ms = 0;
 		return;
 	}
-	if (!d->port || closed_recently(c, d->cookie) || !claims_procs_app(d->cgroup, s.app) ||
+	if (!d->port || closed_recently(c, d->cookie) || !claims_find_app_of_cgroup(d->cgroup, s.app) ||
 	    c->events->terminated(s.app))
 		return;
 	/* Skip client sockets, because no event reports when they close. */
@@ -236,7 +237,7 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 
 void claims_socks_scan(struct claims *c)
 {
-	struct sockdiag *diag = datapath_diag(c->netd->datapath);
+	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
 	struct claims_sock *s;
 	int i, err;
 

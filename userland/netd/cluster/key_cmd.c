@@ -26,10 +26,10 @@ static json_t *key_json(struct netd *n)
 
 	member_key_info(n->member, &key);
 	for (size_t i = 0; i < key.n_without; i++)
-		json_array_append_new(without, json_string(member_name(n->member, key.without[i])));
+		json_array_append_new(without, json_string(member_node_name(n->member, key.without[i])));
 	o = json_pack("{s:b, s:s, s:i, s:o}", "changed", 1, "key", key.name, "generation",
 		      (int)key.generation, "without", without);
-	ctl_time_set(o, "old_until", key.old_until_ms);
+	ctl_set_time_field(o, "old_until", key.old_until_ms);
 	return json_pack("[o]", o);
 }
 
@@ -40,7 +40,7 @@ static void on_key_rotated(void *arg, const struct member_error *error)
 	if (error)
 		ctl_fail(rot->r, error->code, error->remedy, "%s", error->text);
 	else
-		ctl_ok(rot->r, key_json(rot->n));
+		ctl_reply_ok(rot->r, key_json(rot->n));
 	free(rot);
 }
 

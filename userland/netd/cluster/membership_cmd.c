@@ -31,8 +31,8 @@ static json_t *self_json(struct netd *n, bool changed)
 {
 	struct member_cluster c;
 
-	member_cluster(n->member, &c);
-	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node", member_self_name(n->member),
+	member_describe_cluster(n->member, &c);
+	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node", member_own_name(n->member),
 			 "cluster", c.id, "transport", c.transport ?: "");
 }
 
@@ -43,9 +43,9 @@ static void changed(void *arg, const struct member_error *error)
 	if (error)
 		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
 	else if (*ch->left)
-		ctl_ok(ch->r, json_pack("[{s:b, s:s}]", "changed", 1, "node", ch->left));
+		ctl_reply_ok(ch->r, json_pack("[{s:b, s:s}]", "changed", 1, "node", ch->left));
 	else
-		ctl_ok(ch->r, self_json(ch->n, true));
+		ctl_reply_ok(ch->r, self_json(ch->n, true));
 	free(ch);
 }
 
@@ -88,11 +88,11 @@ static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
 
 	if (member_status(n->member) == MEMBER_IDLE)
 		return false;
-	if (!name || !strcmp(name, member_self_name(n->member)))
-		ctl_ok(r, self_json(n, false));
+	if (!name || !strcmp(name, member_own_name(n->member)))
+		ctl_reply_ok(r, self_json(n, false));
 	else
 		ctl_fail(r, CTL_FAILED, "leave the cluster first with `netctl leave`",
-			 "this node is already a member of a cluster, as %s", member_self_name(n->member));
+			 "this node is already a member of a cluster, as %s", member_own_name(n->member));
 	return true;
 }
 
@@ -123,12 +123,12 @@ static bool node_has_address(struct netd *n, const char *addr)
 static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
 {
 	if (member_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
-	    member_secret_ours(n->member, secret) || node_has_address(n, addr))
+	    member_secret_is_ours(n->member, secret) || node_has_address(n, addr))
 		return false;
 	ctl_fail(r, CTL_FAILED, "leave the current cluster first with `netctl leave`",
 		 "this node is already a member of another cluster, as %s: neither the address %s nor "
 		 "the token or key belongs to that cluster",
-		 member_self_name(n->member), addr);
+		 member_own_name(n->member), addr);
 	return true;
 }
 
@@ -150,7 +150,7 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	ch = change_new(n, r);
 	if (ch)
-		member_init(n->member, &machine, nodes_min, changed, ch);
+		member_create_cluster(n->member, &machine, nodes_min, changed, ch);
 }
 
 static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
@@ -201,7 +201,7 @@ static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node != member_self(n->member))
+		if (v.node != member_own_number(n->member))
 			continue;
 		ctl_fail(r, CTL_FAILED,
 			 "run `netctl drain` or `netctl signal APP TERM` first, or use --force to terminate "
@@ -224,10 +224,10 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 
 	if (!ch)
 		return;
-	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_self_name(n->member));
+	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_own_name(n->member));
 	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
-	member_leave(n->member, node == member_self(n->member) ? 0 : node, force, changed, ch);
+	member_leave(n->member, node == member_own_number(n->member) ? 0 : node, force, changed, ch);
 }
 
 /* Leaving would break the connections that this node relays between applications on other nodes. */
@@ -262,11 +262,11 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl leave [NODE] [--force]", "leave: bad arguments");
 		return;
 	}
-	node = name ? member_find(n->member, name) : member_self(n->member);
+	node = name ? member_find_node(n->member, name) : member_own_number(n->member);
 	if (name)
 		info = nodes_by_name(kddm_set_by_id(n->kddm, NODES_TYPE_ID), name);
 	if (info && info->state == NODE_LEFT) {
-		ctl_ok(r, json_pack("[{s:b, s:s}]", "changed", 0, "node", name));
+		ctl_reply_ok(r, json_pack("[{s:b, s:s}]", "changed", 0, "node", name));
 		return;
 	}
 	if (!node && name) {
@@ -275,13 +275,13 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (!force && (volumes_refuse_leave(n, r, node) || services_refuse_leave(n, r, node)))
 		return;
-	if (!node || node != member_self(n->member) || force) {
+	if (!node || node != member_own_number(n->member) || force) {
 		begin_leave(n, r, node, name, force);
 	} else if (!refuse_leave_with_apps(n, r)) {
 		struct leave_check *c = must(malloc(sizeof(*c)));
 
 		*c = (struct leave_check){n, r};
-		held_list(n, node, on_relays_listed, c);
+		relayed_list_connections(n, node, on_relays_listed, c);
 	}
 }
 
@@ -294,9 +294,9 @@ static void recovered(void *arg, const struct member_error *error, json_t *given
 	if (error)
 		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
 	else
-		ctl_ok(ch->r, json_pack("[{s:b, s:s, s:O, s:O}]", "changed", 1, "node",
-					member_self_name(ch->n->member), "given_up", given_up, "rejoining",
-					rejoining));
+		ctl_reply_ok(ch->r, json_pack("[{s:b, s:s, s:O, s:O}]", "changed", 1, "node",
+					      member_own_name(ch->n->member), "given_up", given_up,
+					      "rejoining", rejoining));
 	free(ch);
 }
 
@@ -329,15 +329,15 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "the token lifetime is out of range");
 		return;
 	}
-	s = member_token(n->member, ttl, token, sizeof(token));
+	s = member_create_token(n->member, ttl, token, sizeof(token));
 	if (s == -ENOTSUP)
 		ctl_fail(r, CTL_FAILED, "join without a token, or start netd without --insecure",
 			 "an insecure cluster does not use tokens");
 	else if (s < 0)
 		ctl_fail_status(r, s, "token");
 	else
-		ctl_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
-				    ctl_time(realtime_ms() + ttl * 1000)));
+		ctl_reply_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
+					  ctl_time_to_json(realtime_ms() + ttl * 1000)));
 }
 
 int membership_commands_start(struct netd *n)

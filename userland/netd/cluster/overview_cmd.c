@@ -59,19 +59,19 @@ static void add_node(void *arg, const struct member_node *node)
 		      info->address);
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
 	json_object_set_new(o, "no_vote", json_boolean(member_never_votes(info->raft_id)));
-	json_object_set_new(o, "level", json_integer(member_level(l->n->member, info->number)));
+	json_object_set_new(o, "level", json_integer(member_node_level(l->n->member, info->number)));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
 	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));
-	json_object_set_new(o, "drained", json_boolean(member_drained(l->n->member, info->number)));
-	json_object_set_new(o, "self", json_boolean(info->number == member_self(l->n->member)));
+	json_object_set_new(o, "drained", json_boolean(member_node_is_drained(l->n->member, info->number)));
+	json_object_set_new(o, "self", json_boolean(info->number == member_own_number(l->n->member)));
 	json_object_set_new(o, "secure", json_boolean(l->secure));
 	json_object_set_new(o, "lease_left_ms",
 			    node->lease_left_ms ? json_integer(node->lease_left_ms) : json_null());
 	json_object_set_new(o, "latency_us",
 			    node->latency_us >= 0 ? json_integer(node->latency_us) : json_null());
 	json_object_set_new(o, "applied", node->applied ? json_integer(node->applied) : json_null());
-	ctl_time_set(o, "since", info->changed_ms);
+	ctl_set_time_field(o, "since", info->changed_ms);
 	json_array_append_new(l->list, o);
 }
 
@@ -80,10 +80,10 @@ static json_t *nodes_json(struct netd *n)
 	struct node_list l = {.n = n, .list = json_array()};
 	struct member_cluster c;
 
-	member_cluster(n->member, &c);
+	member_describe_cluster(n->member, &c);
 	l.transport = c.transport ?: "";
 	l.secure = !c.insecure;
-	member_each(n->member, add_node, &l);
+	member_for_each_node(n->member, add_node, &l);
 	return l.list;
 }
 
@@ -118,7 +118,7 @@ static void on_leader_reply(void *arg, int status, json_t *answer)
 
 	if (status == 0)
 		fill_gaps(ours, json_object_get(answer, "nodes"));
-	ctl_ok(pending->r, ours);
+	ctl_reply_ok(pending->r, ours);
 	free(pending);
 }
 
@@ -129,9 +129,9 @@ static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 	struct nodes_request *pending;
 	json_t *request;
 
-	member_cluster(n->member, &c);
+	member_describe_cluster(n->member, &c);
 	if (!c.leader || member_is_leader(n->member)) {
-		ctl_ok(r, nodes_json(n));
+		ctl_reply_ok(r, nodes_json(n));
 		return;
 	}
 	pending = must(malloc(sizeof(*pending)));
@@ -167,15 +167,15 @@ static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 		}
 		json_array_append_new(list,
 				      json_pack("{s:s, s:i, s:I, s:I, s:I}", "set", type->name, "id",
-						(int)type->id, "objects", (json_int_t)kddm_count(set),
+						(int)type->id, "objects", (json_int_t)kddm_count_objects(set),
 						"bytes", (json_int_t)bytes, "version", (json_int_t)version));
 	}
-	ctl_ok(r, list);
+	ctl_reply_ok(r, list);
 }
 
 static void cmd_status(void *arg, struct ctl_request *r, json_t *args)
 {
-	ctl_ok(r, ctl_status_object(arg));
+	ctl_reply_ok(r, ctl_status_object(arg));
 }
 
 static void cmd_version(void *arg, struct ctl_request *r, json_t *args)
@@ -183,8 +183,8 @@ static void cmd_version(void *arg, struct ctl_request *r, json_t *args)
 	struct utsname u;
 
 	uname(&u);
-	ctl_ok(r, json_pack("{s:s, s:s, s:i, s:s}", "program", "netd", "version", SSI_VERSION, "protocol",
-			    SSI_CTL_PROTOCOL, "kernel", u.release));
+	ctl_reply_ok(r, json_pack("{s:s, s:s, s:i, s:s}", "program", "netd", "version", SSI_VERSION,
+				  "protocol", SSI_CTL_PROTOCOL, "kernel", u.release));
 }
 
 /* ---- live events ---- */
@@ -195,9 +195,9 @@ static void node_event(struct netd *n, const struct kddm_object *obj)
 		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), *(const uint32_t *)obj->key);
 
 	if (info && n->ctl)
-		ctl_publish(n->ctl, "node",
-			    json_pack("{s:s, s:i, s:s}", "node", info->name, "id", (int)info->number, "state",
-				      nodes_state_name(info->state)));
+		ctl_publish_event(n->ctl, "node",
+				  json_pack("{s:s, s:i, s:s}", "node", info->name, "id", (int)info->number,
+					    "state", nodes_state_name(info->state)));
 }
 
 static void node_inserted(void *arg, const struct kddm_object *obj)
@@ -224,6 +224,6 @@ int overview_commands_start(struct netd *n)
 	ctl_register(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
 	ctl_register(n->ctl, "status", 0, cmd_status, n);
 	ctl_register(n->ctl, "version", 0, cmd_version, n);
-	return peer_handle(n->peers, "nodes", peer_nodes, n)
-		       ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
+	return peer_register_handler(n->peers, "nodes", peer_nodes, n)
+		       ?: kddm_add_observer(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
 }

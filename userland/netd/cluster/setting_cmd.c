@@ -46,7 +46,7 @@ static void setting_done(void *arg, const struct member_error *error)
 	} else {
 		o = setting_json(c->n, c->s);
 		json_object_set_new(o, "changed", json_true());
-		ctl_ok(c->r, json_pack("[o]", o));
+		ctl_reply_ok(c->r, json_pack("[o]", o));
 	}
 	free(c);
 }
@@ -105,7 +105,7 @@ static void cmd_set_check(void *arg, struct ctl_request *r, json_t *args)
 	const char *value;
 
 	if (parse_set(arg, r, args, &value))
-		ctl_ok(r, NULL);
+		ctl_reply_ok(r, NULL);
 }
 
 static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
@@ -121,7 +121,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 	if (setting_is(n, s, value)) {
 		o = setting_json(n, s);
 		json_object_set_new(o, "changed", json_false());
-		ctl_ok(r, json_pack("[o]", o));
+		ctl_reply_ok(r, json_pack("[o]", o));
 		return;
 	}
 	c = calloc(1, sizeof(*c));
@@ -130,7 +130,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*c = (struct setting_change){n, r, s};
-	member_conf_set(n->member, s->key, value, setting_done, c);
+	member_set_setting(n->member, s->key, value, setting_done, c);
 }
 
 static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)
@@ -140,7 +140,7 @@ static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)
 
 	for (size_t i = 0; (s = member_setting(i)); i++)
 		json_array_append_new(list, setting_json(arg, s));
-	ctl_ok(r, list);
+	ctl_reply_ok(r, list);
 }
 
 int setting_commands_start(struct netd *n)

@@ -65,7 +65,7 @@ static void wait_for(struct ctl_request *r, uint64_t ms)
 static void wait_for_quorum(struct ctl_request *r)
 {
 	r->patient = true;
-	ctl_event(r, json_pack("{s:s}", "waiting", "quorum"));
+	ctl_send_event(r, json_pack("{s:s}", "waiting", "quorum"));
 	if (r->ctl)
 		wait_for(r, CTL_QUORUM_MS);
 	else
@@ -151,13 +151,13 @@ static void run_waiting(struct ctl *c)
 	}
 }
 
-void ctl_ready(struct ctl *c)
+void ctl_set_ready(struct ctl *c)
 {
 	c->ready = true;
 	run_waiting(c);
 }
 
-void ctl_quorum(struct ctl *c)
+void ctl_on_quorum_regained(struct ctl *c)
 {
 	if (c->ready)
 		run_waiting(c);

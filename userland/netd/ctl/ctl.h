@@ -98,7 +98,7 @@ enum ctl_code { CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_QUORUM = 3, CTL_NO_NETD = 
 
 /*
  * Command handler. `args` is a borrowed object. The handler must complete the request, now or later, with
- * exactly one of ctl_ok(), ctl_fail(), ctl_fail_status() and ctl_detach().
+ * exactly one of ctl_reply_ok(), ctl_fail(), ctl_fail_status() and ctl_detach().
  */
 typedef void ctl_fn(void *arg, struct ctl_request *r, json_t *args);
 
@@ -114,9 +114,9 @@ int ctl_start(uv_loop_t *loop, const char *path, struct ctl **out);
  */
 void ctl_stop(struct ctl *c);
 /* Allow the handlers to run. Clients wait until this is called. */
-void ctl_ready(struct ctl *c);
+void ctl_set_ready(struct ctl *c);
 /* The cluster has a quorum again. Run the requests that arrived during the election. */
-void ctl_quorum(struct ctl *c);
+void ctl_on_quorum_regained(struct ctl *c);
 /* Callbacks that evaluate CTL_MEMBER and CTL_QUORUM. Until they are set, the node counts as a non-member. */
 struct ctl_gate {
 	bool (*member)(void *arg);
@@ -127,21 +127,21 @@ void ctl_set_gate(struct ctl *c, const struct ctl_gate *gate, void *arg);
 /* `cmd` must stay valid forever. Registering a name again replaces its handler. */
 void ctl_register(struct ctl *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg);
 
-void ctl_event(struct ctl_request *r, json_t *event); /* steals the reference */
-void ctl_ok(struct ctl_request *r, json_t *result);   /* steals the reference; NULL means [] */
+void ctl_send_event(struct ctl_request *r, json_t *event); /* steals the reference */
+void ctl_reply_ok(struct ctl_request *r, json_t *result);  /* steals the reference; NULL means [] */
 __attribute__((format(printf, 4, 5))) void ctl_fail(struct ctl_request *r, int code, const char *remedy,
 						    const char *fmt, ...);
 /* Fail the request with the standard message, remedy and code for a failed write to the replicated tables. */
 void ctl_fail_status(struct ctl_request *r, int status, const char *what);
 /*
  * `closed` runs once if the client disconnects before the request is completed. The handler must still
- * complete the request, which stays valid until then. `closed` is never called after ctl_ok() or
+ * complete the request, which stays valid until then. `closed` is never called after ctl_reply_ok() or
  * ctl_fail().
  */
 void ctl_on_close(struct ctl_request *r, void (*closed)(void *arg), void *arg);
 /* Credentials of the client. */
-uid_t ctl_uid(const struct ctl_request *r);
-pid_t ctl_pid(const struct ctl_request *r);
+uid_t ctl_caller_uid(const struct ctl_request *r);
+pid_t ctl_caller_pid(const struct ctl_request *r);
 /* Returns the oldest fd that the client sent with its request, or -1. The caller owns the fd. */
 int ctl_take_fd(struct ctl_request *r);
 /*
@@ -165,14 +165,14 @@ int64_t ctl_arg_int(json_t *args, const char *name, int64_t missing, int64_t min
 bool ctl_arg_bool(json_t *args, const char *name, bool *bad);
 
 /* Format Unix milliseconds as an RFC 3339 UTC JSON string. Returns JSON null for 0. */
-json_t *ctl_time(uint64_t unix_ms);
-/* Like ctl_time(), but stores the result in o[key]. */
-void ctl_time_set(json_t *o, const char *key, uint64_t unix_ms);
+json_t *ctl_time_to_json(uint64_t unix_ms);
+/* Like ctl_time_to_json(), but stores the result in o[key]. */
+void ctl_set_time_field(json_t *o, const char *key, uint64_t unix_ms);
 
 /*
  * Publish an event for `netctl watch`, e.g. ctl_publish(c, "port", obj). Steals the reference. Events
- * published before ctl_ready() are dropped.
+ * published before ctl_set_ready() are dropped.
  */
-void ctl_publish(struct ctl *c, const char *kind, json_t *object);
+void ctl_publish_event(struct ctl *c, const char *kind, json_t *object);
 
 #endif

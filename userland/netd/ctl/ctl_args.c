@@ -40,7 +40,7 @@ bool ctl_arg_bool(json_t *args, const char *name, bool *bad)
 	return json_is_true(v);
 }
 
-json_t *ctl_time(uint64_t unix_ms)
+json_t *ctl_time_to_json(uint64_t unix_ms)
 {
 	time_t t = unix_ms / 1000;
 	char day[32], text[64];
@@ -53,7 +53,7 @@ json_t *ctl_time(uint64_t unix_ms)
 	return json_string(text);
 }
 
-void ctl_time_set(json_t *o, const char *key, uint64_t unix_ms)
+void ctl_set_time_field(json_t *o, const char *key, uint64_t unix_ms)
 {
-	json_object_set_new(o, key, ctl_time(unix_ms));
+	json_object_set_new(o, key, ctl_time_to_json(unix_ms));
 }

@@ -273,7 +273,7 @@ static void send_event(struct ctl_request *r, char *text, size_t len)
 		ctl_conn_flush(r);
 }
 
-void ctl_event(struct ctl_request *r, json_t *event)
+void ctl_send_event(struct ctl_request *r, json_t *event)
 {
 	size_t len;
 	char *text = wrap("event", event, &len);
@@ -286,7 +286,7 @@ void ctl_event(struct ctl_request *r, json_t *event)
 		send_event(r, text, len);
 }
 
-void ctl_ok(struct ctl_request *r, json_t *result)
+void ctl_reply_ok(struct ctl_request *r, json_t *result)
 {
 	if (!r->held) {
 		json_decref(result);
@@ -497,12 +497,12 @@ void ctl_on_close(struct ctl_request *r, void (*closed)(void *arg), void *arg)
 	r->closed_arg = arg;
 }
 
-uid_t ctl_uid(const struct ctl_request *r)
+uid_t ctl_caller_uid(const struct ctl_request *r)
 {
 	return r->peer.uid;
 }
 
-pid_t ctl_pid(const struct ctl_request *r)
+pid_t ctl_caller_pid(const struct ctl_request *r)
 {
 	return r->peer.pid;
 }

@@ -5,7 +5,7 @@
  * thread.
  *
  * A request is freed once its connection's handle is closed and no handler holds it. A handler holds the
- * request from its invocation until ctl_ok() or ctl_fail().
+ * request from its invocation until ctl_reply_ok() or ctl_fail().
  */
 #ifndef SSI_CTL_INTERNAL_H
 #define SSI_CTL_INTERNAL_H

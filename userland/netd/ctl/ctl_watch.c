@@ -25,8 +25,8 @@ static void drop_first(struct ctl_event_ring *e)
 
 static char *event_line(uint64_t seq, const char *kind, json_t *object, size_t *len)
 {
-	json_t *event = json_pack("{s:I, s:o, s:s}", "seq", (json_int_t)seq, "time", ctl_time(realtime_ms()),
-				  "kind", kind);
+	json_t *event = json_pack("{s:I, s:o, s:s}", "seq", (json_int_t)seq, "time",
+				  ctl_time_to_json(realtime_ms()), "kind", kind);
 	json_t *line = NULL;
 	char *text = NULL;
 
@@ -39,7 +39,7 @@ static char *event_line(uint64_t seq, const char *kind, json_t *object, size_t *
 	return text;
 }
 
-void ctl_publish(struct ctl *c, const char *kind, json_t *object)
+void ctl_publish_event(struct ctl *c, const char *kind, json_t *object)
 {
 	struct ctl_event_ring *e = &c->events;
 	struct ctl_request *r, *next;

@@ -38,34 +38,34 @@ void datapath_set_error(struct datapath *dp, const char *fmt, ...)
 		log_err("data path: %s", dp->error);
 }
 
-const char *datapath_error(const struct datapath *dp)
+const char *datapath_last_error(const struct datapath *dp)
 {
 	return dp->error[0] ? dp->error : NULL;
 }
 
-bool datapath_synced(const struct datapath *dp)
+bool datapath_is_synced(const struct datapath *dp)
 {
 	return dp->synced;
 }
 
-struct dip_bpf *datapath_bpf(const struct datapath *dp)
+struct dip_bpf *datapath_get_bpf(const struct datapath *dp)
 {
 	return dp->bpf;
 }
 
-struct sockdiag *datapath_diag(const struct datapath *dp)
+struct sockdiag *datapath_get_sock_diag(const struct datapath *dp)
 {
 	return dp->diag;
 }
 
-struct rtnl *datapath_rtnl(const struct datapath *dp)
+struct rtnl *datapath_get_rtnl(const struct datapath *dp)
 {
 	return dp->rtnl;
 }
 
-uint32_t datapath_self(const struct datapath *dp)
+uint32_t datapath_own_node(const struct datapath *dp)
 {
-	return member_self(dp->netd->member);
+	return member_own_number(dp->netd->member);
 }
 
 void datapath_write_lease(struct datapath *dp)
@@ -78,12 +78,12 @@ void datapath_write_lease(struct datapath *dp)
 	if (!dp->bpf) {
 		/* The previous netd's programs keep running while the new ones load. */
 		if (dp->state == DATAPATH_LOADING || !lease_ns)
-			dip_bpf_lease(NULL, lease_ns);
+			dip_bpf_set_lease(NULL, lease_ns);
 		return;
 	}
-	if (lease_ns && dip_bpf_jiffies(dp->bpf, lease_ns, &jiffies))
+	if (lease_ns && dip_bpf_time_to_jiffies(dp->bpf, lease_ns, &jiffies))
 		jiffies = 0;
-	dip_lease_set(dip_bpf_mem(dp->bpf), jiffies);
+	dip_lease_set(dip_bpf_get_tables(dp->bpf), jiffies);
 }
 
 static void free_parts(struct datapath *dp)
@@ -143,7 +143,7 @@ static void on_retry(void *arg)
 		vips_host_apply(dp);
 	datapath_keep_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
-	if (dp->synced && dp->bpf && dip_bpf_foreign(dp->bpf))
+	if (dp->synced && dp->bpf && dip_bpf_replaced_old_tables(dp->bpf))
 		dp->events->resync(dp->netd);
 	if (dp->synced && dp->push_pending)
 		datapath_nodes_push(dp);
@@ -171,21 +171,21 @@ int datapath_sync(struct datapath *dp)
 {
 	dp->synced = true;
 	/* New BPF tables have no lease yet. They need one before the programs are swapped. */
-	if (dp->bpf && dip_bpf_foreign(dp->bpf))
-		datapath_lease(dp, member_lease_expiry_ns(dp->netd->member));
+	if (dp->bpf && dip_bpf_replaced_old_tables(dp->bpf))
+		datapath_set_lease(dp, member_lease_expiry_ns(dp->netd->member));
 	if (dp->bpf)
-		dip_tables_set_self(dip_bpf_mem(dp->bpf), datapath_self(dp));
+		dip_tables_set_self(dip_bpf_get_tables(dp->bpf), datapath_own_node(dp));
 	apply_all(dp);
 	datapath_ports_apply(dp, NULL);
 	datapath_write_lease(dp);
 	datapath_renewed(dp);
 	dp->events->resync(dp->netd);
-	if (!member_witness(dp->netd->member, datapath_self(dp)))
+	if (!member_node_is_witness(dp->netd->member, datapath_own_node(dp)))
 		datapath_load(dp); /* load early so that the first VIP need not wait */
 	return dp->error[0] ? -EIO : 0;
 }
 
-void datapath_leave(struct datapath *dp)
+void datapath_leave_cluster(struct datapath *dp)
 {
 	dp->synced = false;
 	datapath_opening_stop(dp);
@@ -197,7 +197,7 @@ void datapath_leave(struct datapath *dp)
 }
 
 /* ---- lease and fencing ---- */
-void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
+void datapath_set_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
 {
 	bool regained = !dp->lease_ns && expiry_monotonic_ns;
 
@@ -211,7 +211,7 @@ void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
 
 static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int proto)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	int n = sockdiag_destroy_addr(dp->diag, proto, &addr, 0, NULL, NULL);
 
 	if (n < 0)
@@ -227,7 +227,7 @@ void datapath_fence(struct datapath *dp)
 	 * meanwhile.
 	 */
 	dp->outdated |= !dp->bpf || !dp->synced;
-	datapath_lease(dp, 0);
+	datapath_set_lease(dp, 0);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		if (!dp->vips[i].used)
 			continue;
@@ -344,7 +344,7 @@ void datapath_stop(struct netd *n)
 	uv_close((uv_handle_t *)&dp->half_open, on_closed);
 }
 
-bool datapath_exposing(const struct datapath *dp)
+bool datapath_is_exposing(const struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used && !strcmp(dp->vips[i].state, VIP_STARTING))
@@ -352,7 +352,7 @@ bool datapath_exposing(const struct datapath *dp)
 	return !dp->synced;
 }
 
-json_t *datapath_status(struct datapath *dp)
+json_t *datapath_status_json(struct datapath *dp)
 {
 	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none";
 	json_t *problems = json_array(), *o;
@@ -374,11 +374,11 @@ json_t *datapath_status(struct datapath *dp)
 		      dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
 		      used, "exposed", exposed, "problem", problem);
-	json_array_append_new(problems, ephemeral_ports_problem(dp));
+	json_array_append_new(problems, ephemeral_ports_describe_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
-	json_array_append_new(problems, vips_host_problem(dp));
+	json_array_append_new(problems, vips_host_describe_problem(dp));
 	front_problems(dp, problems);
-	reach_problems(dp, problems);
+	reach_list_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

@@ -52,42 +52,42 @@ int datapath_start(struct netd *n, const struct datapath_events *events);
 void datapath_stop(struct netd *n);
 /*
  * Starts mirroring the replicated tables into the BPF tables. May be called repeatedly. Returns 0 or
- * -errno; on error, datapath_error() has a message for the user.
+ * -errno; on error, datapath_last_error() has a message for the user.
  */
 int datapath_sync(struct datapath *dp);
 /* Returns the loaded BPF objects, or NULL. */
-struct dip_bpf *datapath_bpf(const struct datapath *dp);
+struct dip_bpf *datapath_get_bpf(const struct datapath *dp);
 /* Returns the sock_diag handle for listing and destroying sockets. */
-struct sockdiag *datapath_diag(const struct datapath *dp);
+struct sockdiag *datapath_get_sock_diag(const struct datapath *dp);
 /* Returns the rtnetlink handle for interfaces and routes. */
-struct rtnl *datapath_rtnl(const struct datapath *dp);
+struct rtnl *datapath_get_rtnl(const struct datapath *dp);
 /* Returns this node's number, or 0 if it is not a cluster member. */
-uint32_t datapath_self(const struct datapath *dp);
+uint32_t datapath_own_node(const struct datapath *dp);
 /* Returns "?" for an unknown node. */
 const char *datapath_node_name(const struct datapath *dp, uint32_t number);
 /*
  * Returns true while the programs are loading and the BPF tables are still those of the previous netd. In
  * that case fn(arg) is called when loading ends.
  */
-bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
+bool datapath_is_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
 /*
  * Returns true while the programs or the module are loading, unless an earlier attempt has failed. Loading
  * runs at normal priority and can take minutes on a busy node, so commands wait up to DATAPATH_LOAD_MS for it.
  */
-bool datapath_load_pending(const struct datapath *dp);
+bool datapath_load_is_pending(const struct datapath *dp);
 #define DATAPATH_LOAD_MS 600000
-bool datapath_synced(const struct datapath *dp);
-const char *datapath_error(const struct datapath *dp); /* NULL if there is no error */
+bool datapath_is_synced(const struct datapath *dp);
+const char *datapath_last_error(const struct datapath *dp); /* NULL if there is no error */
 /* Removes everything from the kernel. Called when the node leaves the cluster. */
-void datapath_leave(struct datapath *dp);
+void datapath_leave_cluster(struct datapath *dp);
 
 /*
  * Sets the lease expiry (CLOCK_MONOTONIC, ns), until which this node may respond on the VIPs. 0 revokes the
  * lease.
  */
-void datapath_lease(struct datapath *dp, uint64_t expiry_monotonic_ns);
+void datapath_set_lease(struct datapath *dp, uint64_t expiry_monotonic_ns);
 /* Sets whether this node lags behind the log. A lagging node is not the default responder for any port. */
-void datapath_behind(struct datapath *dp, bool behind);
+void datapath_set_lagging(struct datapath *dp, bool behind);
 /*
  * Fences a node that was declared failed: stops all VIP traffic at once and destroys every socket on a VIP
  * so that none can send later.
@@ -102,21 +102,21 @@ void datapath_fence(struct datapath *dp);
  * order, and the other node discards its copy.
  *
  * The target calls datapath_hold_defer() before the switchover and keeps queueing until it calls
- * datapath_hold_release() when the restored application runs. The source calls datapath_hold_late() first
- * and keeps accepting packets until it calls datapath_hold_now() when the target is known to queue.
+ * datapath_hold_release() when the restored application runs. The source calls datapath_hold_postpone() first
+ * and keeps accepting packets until it calls datapath_hold_start_now() when the target is known to queue.
  * Otherwise packets in between would be queued only on the source and be lost.
  */
-void datapath_hold_late(struct datapath *dp, const char *app);
-void datapath_hold_now(struct datapath *dp, const char *app);
+void datapath_hold_postpone(struct datapath *dp, const char *app);
+void datapath_hold_start_now(struct datapath *dp, const char *app);
 void datapath_hold_defer(struct datapath *dp, const char *app);
 void datapath_hold_release(struct datapath *dp, const char *app);
 /*
  * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The
  * caller frees them.
  */
-uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size);
+uint8_t *datapath_list_half_open(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
-bool datapath_pending_conns(const struct datapath *dp);
+bool datapath_supports_pending_conns(const struct datapath *dp);
 /*
  * Sets saved socket data (a lib/proto/queued.h file) to inject on release, ahead of the queued packets. Takes
  * ownership of `queued`.
@@ -142,15 +142,16 @@ void datapath_flows_clear_time_wait(struct datapath *dp, const char *app);
  * Connections that are kept while their application is checkpointed. No node responds to them until
  * `until_ms`. The application name and `since_ms` identify the checkpoint.
  *
- * datapath_kept_add() records the connections that the frozen application has now, datapath_kept_renew()
- * changes their expiry, and datapath_kept_remove() deletes them. Each returns the number of connections or
+ * datapath_kept_connections_add() records the connections that the frozen application has now, datapath_kept_connections_renew()
+ * changes their expiry, and datapath_kept_connections_remove() deletes them. Each returns the number of connections or
  * -errno. Renewals are conditional on the entries' versions.
  */
-int datapath_kept_add(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
-		      uint64_t until_ms);
-int datapath_kept_renew(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
-			uint64_t until_ms);
-int datapath_kept_remove(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
+int datapath_kept_connections_add(struct datapath *dp, struct kddm_batch *b, const char *app,
+				  uint64_t since_ms, uint64_t until_ms);
+int datapath_kept_connections_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
+				    uint64_t since_ms, uint64_t until_ms);
+int datapath_kept_connections_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
+				     uint64_t since_ms);
 /*
  * For a restore: datapath_kept_ports() claims and holds the ports of the kept connections on this node
  * (-E2BIG if there are too many), and datapath_kept_ports_release() releases them.
@@ -160,25 +161,26 @@ int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const
 uint64_t datapath_unix_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */
-bool datapath_serves(struct datapath *dp, const char *app);
+bool datapath_is_serving(struct datapath *dp, const char *app);
 /* Returns true if this node queues packets for a migration, or is about to. */
 bool datapath_holds_packets(struct datapath *dp);
 /* Returns true while this node is still bringing up VIPs. */
-bool datapath_exposing(const struct datapath *dp);
+bool datapath_is_exposing(const struct datapath *dp);
 
 /*
  * Destroys the leftover connections of an application that migrated away. The resulting packets are not
  * sent because another node owns the ports.
  */
-void datapath_sweep(struct datapath *dp, const char *app);
+void datapath_destroy_leftover_connections(struct datapath *dp, const char *app);
 
 /* Returns a new reference to the data for `status`: {"xdp", "vips", "datapath", "hold", ..., "problem"}. */
-json_t *datapath_status(struct datapath *dp);
+json_t *datapath_status_json(struct datapath *dp);
 
 /* Progress of moving the director role off a drained node. Across VIPs, the highest value wins. */
 enum datapath_handover { HANDOVER_DONE, HANDOVER_NOBODY, HANDOVER_FAILED, HANDOVER_UNDER_WAY };
 struct ipaddr;
 /* Sets *addr to a VIP that is in the returned state. */
-enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr);
+enum datapath_handover datapath_director_handover_state(struct datapath *dp, uint32_t node,
+							struct ipaddr *addr);
 
 #endif

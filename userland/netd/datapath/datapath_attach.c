@@ -26,7 +26,7 @@ void datapath_open_hold(struct datapath *dp)
 			 strerror(-err));
 	}
 	dp->queue_hooks = HOOKS_NONE;
-	dip_tables_set_hold(dip_bpf_mem(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
+	dip_tables_set_hold(dip_bpf_get_tables(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
 }
 
 static uint64_t slice_inode(void)
@@ -65,7 +65,7 @@ static int attach(struct datapath *dp, enum dip_prog prog, int target, const cha
 	int err = dip_bpf_attach(dp->bpf, prog, target, 0, name);
 
 	if (err)
-		datapath_set_error(dp, "cannot attach %s: %s", name, dip_bpf_error());
+		datapath_set_error(dp, "cannot attach %s: %s", name, dip_bpf_last_error());
 	return err;
 }
 

@@ -61,7 +61,7 @@ bool datapath_flows_any(const struct datapath *dp, const struct port_key *k)
 
 bool datapath_flows_have_space(const struct datapath *dp, size_t n)
 {
-	return kddm_count(dp->netd->sets.flows) + n <= EXCEPTIONS_TOTAL;
+	return kddm_count_objects(dp->netd->sets.flows) + n <= EXCEPTIONS_TOTAL;
 }
 
 static void poll_exceptions(uv_timer_t *t);
@@ -81,7 +81,7 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 	}
 	p->all++;
 	datapath_kept_seen(dp, obj);
-	p->here += obj->owner == datapath_self(dp);
+	p->here += obj->owner == datapath_own_node(dp);
 	if (p->here && !uv_is_active((uv_handle_t *)&dp->flows_look))
 		uv_timer_start(&dp->flows_look, poll_exceptions, POLL_MS, POLL_MS);
 }
@@ -96,7 +96,7 @@ static size_t uncount(struct datapath *dp, const struct kddm_object *obj)
 		at = &p->next;
 	if (!p)
 		return 0;
-	p->here -= obj->owner == datapath_self(dp);
+	p->here -= obj->owner == datapath_own_node(dp);
 	if (--p->all)
 		return p->all;
 	*at = p->next;
@@ -136,8 +136,8 @@ static void table_put(struct datapath *dp, const struct kddm_object *obj)
 	int err = 0;
 
 	if (spec(dp, obj->key, &f))
-		err = dip_flow_put(dip_bpf_mem(dp->bpf), &f, obj->owner ? DIP_FLOW_NODE : DIP_FLOW_DROP,
-				   (uint16_t)obj->owner);
+		err = dip_flow_put(dip_bpf_get_tables(dp->bpf), &f,
+				   obj->owner ? DIP_FLOW_NODE : DIP_FLOW_DROP, (uint16_t)obj->owner);
 	if (err)
 		log_warn("the flow table is full: a connection that stays on %s will break",
 			 obj->owner ? datapath_node_name(dp, obj->owner) : "no node");
@@ -158,9 +158,9 @@ static void flow_remove(void *arg, const struct kddm_object *old)
 	if (!spec(dp, old->key, &f))
 		return;
 	if (left)
-		dip_flow_del(dip_bpf_mem(dp->bpf), &f);
+		dip_flow_del(dip_bpf_get_tables(dp->bpf), &f);
 	else
-		dip_flow_flush(dip_bpf_mem(dp->bpf), f.vip, false, f.lport);
+		dip_flow_flush(dip_bpf_get_tables(dp->bpf), f.vip, false, f.lport);
 }
 
 static void flow_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -199,11 +199,11 @@ static size_t put_all(struct datapath *dp, const struct vip *v)
 /* Also removes entries that a previous netd left and that are no longer in the replicated table. */
 static void apply_vip(struct datapath *dp, const struct vip *v)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
+	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
 	struct entries e = {.slot = v->slot};
 	size_t n = put_all(dp, v);
 
-	dip_flow_each(mem, count_entry, &e);
+	dip_flow_for_each(mem, count_entry, &e);
 	if (e.n <= n)
 		return;
 	for (uint32_t port = 0; port < 65536; port++)
@@ -265,7 +265,7 @@ bool datapath_flow_is_exception(void *arg, const struct sockdiag_sock *s)
 	struct flow_key k;
 
 	obj = datapath_flow_key(dp, s, &k) ? kddm_find(dp->netd->sets.flows, &k, sizeof(k)) : NULL;
-	if (!obj || obj->owner != datapath_self(dp))
+	if (!obj || obj->owner != datapath_own_node(dp))
 		return false;
 	object_read(obj, &v, sizeof(v));
 	return v.held || 1u << s->state & SOCKDIAG_CLOSED;
@@ -276,7 +276,7 @@ bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, co
 	const struct kddm_object *obj = datapath_claim_of(dp, k, app);
 	struct port_value v;
 
-	if (!obj || obj->owner != datapath_self(dp))
+	if (!obj || obj->owner != datapath_own_node(dp))
 		return false;
 	object_read(obj, &v, sizeof(v));
 	return !strcmp(v.app, app);
@@ -295,7 +295,7 @@ static bool is_closed_outgoing(const struct datapath *dp, const struct port_key 
 
 	if (obj)
 		object_read(obj, &v, sizeof(v));
-	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !ephemeral_ports_lessee(dp, k->port);
+	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !ephemeral_ports_find_lessee(dp, k->port);
 }
 
 /* A socket without an inode is orphaned: no process has it open. */
@@ -324,7 +324,7 @@ static bool any_held(const struct datapath *dp)
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (obj->owner == datapath_self(dp) && v.held)
+		if (obj->owner == datapath_own_node(dp) && v.held)
 			return true;
 	}
 	return false;
@@ -358,7 +358,7 @@ static bool brings_source(const struct datapath *dp, const struct kddm_object *o
 	struct port_value v;
 
 	object_read(obj, &v, sizeof(v));
-	return v.state == PORT_HOLD && v.next == datapath_self(dp) && v.flags & PORT_SOURCE &&
+	return v.state == PORT_HOLD && v.next == datapath_own_node(dp) && v.flags & PORT_SOURCE &&
 	       !strcmp(v.app, app);
 }
 
@@ -414,13 +414,13 @@ int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b, const
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
 	const struct kddm_object *obj = kddm_find(flows, k, sizeof(*k));
-	uint32_t self = datapath_self(dp);
+	uint32_t self = datapath_own_node(dp);
 	struct flow_value v = {.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_ms()};
 
 	if (obj ? obj->owner == self : !datapath_flows_have_space(dp, 1))
 		return 0;
 	strncpy(v.app, app, sizeof(v.app) - 1);
-	return kddm_grab(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
+	return kddm_grab_object(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
 }
 
 int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const char *app)
@@ -462,7 +462,7 @@ static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 
 	if (port)
 		object_read(port, &v, sizeof(v));
-	return (port && port->owner == datapath_self(c->dp) && v.state == PORT_OWNED &&
+	return (port && port->owner == datapath_own_node(c->dp) && v.state == PORT_OWNED &&
 		!(v.flags & PORT_SOURCE)) ||
 	       !bsearch(obj->key, c->key, c->n, sizeof(*c->key), by_key);
 }
@@ -497,8 +497,8 @@ static void poll_exceptions(uv_timer_t *t)
 	if (c.n)
 		qsort(c.key, c.n, sizeof(*c.key), by_key);
 	b = kddm_batch_new(dp->netd->kddm, false);
-	kddm_for_each(dp->netd->sets.flows,
-		      obj) if (obj->owner == datapath_self(dp) && n < KDDM_BATCH_MAX && is_obsolete(&c, obj))
+	kddm_for_each(dp->netd->sets.flows, obj) if (obj->owner == datapath_own_node(dp) &&
+						     n < KDDM_BATCH_MAX && is_obsolete(&c, obj))
 		n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	free(c.key);
 	if (n) /* if the write fails, the next poll retries */
@@ -523,21 +523,21 @@ static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 
 		if (k->vip >= DATAPATH_VIPS || !dp->vips[k->vip].used)
 			continue;
-		vip = vips_addr(&dp->vips[k->vip]);
+		vip = vip_ip_address(&dp->vips[k->vip]);
 		object_read(obj, &v, sizeof(v));
 		o = json_pack("{ss ss si ss si ss ss}", "proto", "tcp", "vip", ipaddr_text(&vip), "port",
 			      k->lport, "client", ipaddr_text(&remote), "client_port", k->rport, "node",
 			      obj->owner ? datapath_node_name(dp, obj->owner) : "", "app", v.app);
-		ctl_time_set(o, "until", v.until_ms);
-		ctl_time_set(o, "since", v.since_ms);
+		ctl_set_time_field(o, "until", v.until_ms);
+		ctl_set_time_field(o, "since", v.since_ms);
 		json_array_append_new(list, o);
 	}
-	ctl_ok(r, list);
+	ctl_reply_ok(r, list);
 }
 
 void datapath_flows_start(struct datapath *dp)
 {
-	if (kddm_link(dp->netd->sets.flows, &linker, dp))
+	if (kddm_add_observer(dp->netd->sets.flows, &linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's flow exceptions");
 	ctl_register(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
 }

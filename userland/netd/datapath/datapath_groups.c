@@ -30,7 +30,7 @@ const struct kddm_object *datapath_claim_of(const struct datapath *dp, const str
 					    const char *app)
 {
 	struct app_value a;
-	bool shares = objects_app(&dp->netd->sets, app, &a, NULL) && a.share;
+	bool shares = objects_read_app(&dp->netd->sets, app, &a, NULL) && a.share;
 
 	return (shares ? claim_at(dp, k, a.origin) : NULL) ?: claim_at(dp, k, 0);
 }
@@ -74,7 +74,8 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 			claim = NULL;
 		view->node[i] = claim ? (uint16_t)claim->owner : r->node[i];
 		view->claimed |= claim ? 1u << i : 0;
-		if (!own && (claim ? is_on(claim, datapath_self(dp)) : r->node[i] == datapath_self(dp))) {
+		if (!own &&
+		    (claim ? is_on(claim, datapath_own_node(dp)) : r->node[i] == datapath_own_node(dp))) {
 			own = claim;
 			view->place = i;
 		}
@@ -86,7 +87,7 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 
 bool datapath_groups_current(const struct datapath *dp)
 {
-	return dp->state != DATAPATH_LOADING && !datapath_exposing(dp);
+	return dp->state != DATAPATH_LOADING && !datapath_is_exposing(dp);
 }
 
 /*
@@ -99,7 +100,7 @@ static int group_at(struct datapath *dp, const struct port_key *k)
 	struct dip_slot s = {};
 
 	if (v)
-		s = dip_slot_get(dip_bpf_mem(dp->bpf), v->slot, port_is_udp(k), k->port);
+		s = dip_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port);
 	return s.state == DIP_SLOT_GROUP ? s.epoch % DIP_GROUPS : -1;
 }
 
@@ -109,7 +110,7 @@ static int group_at(struct datapath *dp, const struct port_key *k)
  */
 static int find_free_group(struct datapath *dp)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
+	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
 	const struct kddm_object *obj;
 	uint64_t used = 0;
 
@@ -117,8 +118,8 @@ static int find_free_group(struct datapath *dp)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		const struct port_key *k = obj->key;
-		const struct vip *v = port_is_ring(obj) ? vips_at(dp, k->vip) : NULL;
-		struct ipaddr addr = v ? vips_addr(v) : (struct ipaddr){};
+		const struct vip *v = port_is_ring(obj) ? vips_find_by_index(dp, k->vip) : NULL;
+		struct ipaddr addr = v ? vip_ip_address(v) : (struct ipaddr){};
 		union dip_addr key = ipaddr_dip(&addr);
 		int slot = v ? dip_vip_get(mem, addr.family, &key, NULL) : -1;
 		struct dip_slot s = slot < 0 ? (struct dip_slot){}
@@ -154,7 +155,7 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 		object_read(own, &g->own, sizeof(g->own));
 	g->number = group_at(dp, g->key);
 	if (g->number >= 0)
-		g->view.stood_in = dip_bpf_mem(dp->bpf)->groups[g->number].stood_in;
+		g->view.stood_in = dip_bpf_get_tables(dp->bpf)->groups[g->number].stood_in;
 	else
 		g->number = find_free_group(dp);
 	if (g->number < 0)
@@ -169,7 +170,7 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
 	struct front_pair *fronts = &dp->groups.fronts[g->number];
-	uint32_t self = datapath_self(dp);
+	uint32_t self = datapath_own_node(dp);
 
 	*fronts = g->view.claimed & (g->view.claimed - 1) ? front_pair_of(dp, g->vip) : (struct front_pair){};
 	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
@@ -202,8 +203,8 @@ static bool group_holds(struct datapath *dp, const struct group *g)
 {
 	struct hold_key key = datapath_hold_key(g->vip, g->key);
 	struct dip_slot s =
-		dip_slot_get(dip_bpf_mem(dp->bpf), g->vip->slot, port_is_udp(g->key), g->key->port);
-	bool here = g->own.node == datapath_self(dp);
+		dip_slot_get(dip_bpf_get_tables(dp->bpf), g->vip->slot, port_is_udp(g->key), g->key->port);
+	bool here = g->own.node == datapath_own_node(dp);
 	/* A closed port stays closed until the migration releases it. */
 	bool waits = g->own.state && s.state == DIP_SLOT_GROUP && (s.flags & DIP_SLOT_HELD || !s.next) &&
 		     datapath_hold_is_deferred(dp, g->own.app);
@@ -226,10 +227,10 @@ static bool group_holds(struct datapath *dp, const struct group *g)
  */
 static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 {
-	uint16_t went = dip_bpf_mem(dp->bpf)->groups[g->number].moves_to;
+	uint16_t went = dip_bpf_get_tables(dp->bpf)->groups[g->number].moves_to;
 
 	if (g->own.state)
-		return g->own.state == PORT_HOLD && g->own.node == datapath_self(dp) ? g->own.next : 0;
+		return g->own.state == PORT_HOLD && g->own.node == datapath_own_node(dp) ? g->own.next : 0;
 	for (int i = 0; i < RING_MEMBERS && group_at(dp, g->key) >= 0; i++)
 		if (g->view.node[i] == went)
 			return went;
@@ -238,7 +239,7 @@ static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 
 static void group_write(struct datapath *dp, struct group *g, bool held)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
+	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
 	uint64_t bit = 1ull << g->number;
 	bool pulses = group_needs_heartbeat(dp, g), untold;
 	struct dip_group table;
@@ -254,7 +255,7 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	dip_group_set(mem, (unsigned int)g->number, &table);
 	group_heartbeat_follow(dp);
 	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,
-		       place < 0 ? g->ring.port.node : (uint16_t)datapath_self(dp),
+		       place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node(dp),
 		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
 }
 

@@ -40,7 +40,7 @@ bool datapath_hold_is_late(const struct datapath *dp, const char *app)
 	return d && d->late;
 }
 
-void datapath_hold_late(struct datapath *dp, const char *app)
+void datapath_hold_postpone(struct datapath *dp, const char *app)
 {
 	struct deferred *d;
 
@@ -50,7 +50,7 @@ void datapath_hold_late(struct datapath *dp, const char *app)
 		d->late = true;
 }
 
-void datapath_hold_now(struct datapath *dp, const char *app)
+void datapath_hold_start_now(struct datapath *dp, const char *app)
 {
 	struct deferred *d = find(dp, app);
 	const struct kddm_object *obj;
@@ -62,7 +62,7 @@ void datapath_hold_now(struct datapath *dp, const char *app)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		object_read(obj, &pv, sizeof(pv));
-		if (pv.state == PORT_HOLD && pv.node == datapath_self(dp) && !strcmp(pv.app, app))
+		if (pv.state == PORT_HOLD && pv.node == datapath_own_node(dp) && !strcmp(pv.app, app))
 			datapath_port_update(dp, obj->key);
 	}
 }
@@ -114,7 +114,7 @@ static void open_for_injection(struct datapath *dp, const char *app)
 
 		object_read(obj, &pv, sizeof(pv));
 		if (v && !k->node && !strcmp(pv.app, app) && pv.state == PORT_OWNED &&
-		    pv.node == datapath_self(dp))
+		    pv.node == datapath_own_node(dp))
 			datapath_ports_own(dp, v, k, &pv, obj->epoch,
 					   hold_is_held(dp->hold, datapath_hold_key(v, k)));
 	}
@@ -133,7 +133,7 @@ static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 	}
 	open_for_injection(dp, d->app);
 	datapath_half_open_expect(dp, d->queued, d->n_queued);
-	lost = give_back(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
+	lost = reinject_saved_packets(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
 	if (lost.datagrams)
 		loss_report(d->app, remedy, "%u unread datagrams were lost: %s", lost.datagrams,
 			    strerror(-lost.error));
@@ -161,7 +161,7 @@ void datapath_hold_release(struct datapath *dp, const char *app)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		object_read(obj, &pv, sizeof(pv));
-		if (!strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_self(dp))
+		if (!strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_own_node(dp))
 			datapath_port_update(dp, obj->key);
 	}
 }

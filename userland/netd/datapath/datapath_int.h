@@ -209,7 +209,7 @@ static inline bool port_is_udp(const struct port_key *k)
 
 static inline struct hold_key datapath_hold_key(const struct vip *v, const struct port_key *k)
 {
-	return (struct hold_key){.addr = vips_addr(v), .port = k->port, .proto = k->proto};
+	return (struct hold_key){.addr = vip_ip_address(v), .port = k->port, .proto = k->proto};
 }
 
 /* datapath_opening.c */

@@ -51,8 +51,8 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	g->key[g->n++] = k;
 }
 
-int datapath_kept_add(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
-		      uint64_t until_ms)
+int datapath_kept_connections_add(struct datapath *dp, struct kddm_batch *b, const char *app,
+				  uint64_t since_ms, uint64_t until_ms)
 {
 	struct flow_value v = {.since_ms = since_ms, .until_ms = until_ms};
 	struct gathered g = {.dp = dp, .app = app};
@@ -94,13 +94,14 @@ static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *ap
 	return err ?: n;
 }
 
-int datapath_kept_renew(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms,
-			uint64_t until_ms)
+int datapath_kept_connections_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
+				    uint64_t since_ms, uint64_t until_ms)
 {
 	return change_kept(dp, b, app, since_ms, until_ms);
 }
 
-int datapath_kept_remove(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms)
+int datapath_kept_connections_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
+				     uint64_t since_ms)
 {
 	return change_kept(dp, b, app, since_ms, 0);
 }
@@ -115,7 +116,7 @@ static bool added(const struct port_key *seen, size_t n, const struct port_key *
 
 int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms)
 {
-	uint16_t self = (uint16_t)datapath_self(dp);
+	uint16_t self = (uint16_t)datapath_own_node(dp);
 	struct port_value pv = {
 		.node = self, .next = self, .state = PORT_HOLD, .since_ms = datapath_unix_ms()};
 	struct port_key seen[PORTS_MAX];
@@ -134,7 +135,8 @@ int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *a
 		if (n == PORTS_MAX)
 			return -E2BIG;
 		seen[n++] = k;
-		err = kddm_grab(b, dp->netd->sets.ports, &k, sizeof(k), &pv, sizeof(pv), KDDM_ABSENT, self);
+		err = kddm_grab_object(b, dp->netd->sets.ports, &k, sizeof(k), &pv, sizeof(pv), KDDM_ABSENT,
+				       self);
 	}
 	return err;
 }
@@ -148,7 +150,7 @@ int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		object_read(obj, &pv, sizeof(pv));
-		if (pv.state == PORT_HOLD && obj->owner == datapath_self(dp) && !strcmp(pv.app, app))
+		if (pv.state == PORT_HOLD && obj->owner == datapath_own_node(dp) && !strcmp(pv.app, app))
 			n += !kddm_remove(b, dp->netd->sets.ports, obj->key, obj->key_len, obj->version);
 	}
 	return n;

@@ -100,7 +100,7 @@ static void load_work(uv_work_t *work)
 	job->err = dip_bpf_load(&job->bpf, NULL, job->self, &job->reused);
 	job->log = *bpf_log_get();
 	if (job->err)
-		snprintf(job->error, sizeof(job->error), "%s", dip_bpf_error());
+		snprintf(job->error, sizeof(job->error), "%s", dip_bpf_last_error());
 	else if (claim_lsm_load(&job->lsm, NULL))
 		snprintf(job->lsm_error, sizeof(job->lsm_error), "%s", claim_lsm_error());
 	if (policy >= 0)
@@ -120,16 +120,16 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 	dp->bpf = take_ptr(job->bpf);
 	dp->lsm = take_ptr(job->lsm);
 	memcpy(dp->lsm_error, job->lsm_error, sizeof(dp->lsm_error));
-	if (datapath_self(dp))
-		dip_tables_set_self(dip_bpf_mem(dp->bpf), datapath_self(dp));
-	dip_tables_set_netns(dip_bpf_mem(dp->bpf), netns_cookie());
+	if (datapath_own_node(dp))
+		dip_tables_set_self(dip_bpf_get_tables(dp->bpf), datapath_own_node(dp));
+	dip_tables_set_netns(dip_bpf_get_tables(dp->bpf), netns_cookie());
 	datapath_open_hold(dp);
-	ephemeral_ports_loaded(dp);
+	ephemeral_ports_on_datapath_loaded(dp);
 	datapath_write_lease(dp);
 	datapath_set_error(dp, "%s", "");
-	log_info("data path loaded%s", job->reused		  ? ", reusing the existing tables"
-				       : dip_bpf_foreign(dp->bpf) ? ", replacing another version"
-								  : "");
+	log_info("data path loaded%s", job->reused ? ", reusing the existing tables"
+				       : dip_bpf_replaced_old_tables(dp->bpf) ? ", replacing another version"
+									      : "");
 	dp->events->resync(dp->netd);
 	vips_apply(dp);
 	datapath_renewed(dp);
@@ -184,12 +184,12 @@ static bool programs_are_loading(const struct datapath *dp)
 	return dp->state == DATAPATH_LOADING || dp->state == DATAPATH_RELOADING;
 }
 
-bool datapath_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
+bool datapath_is_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
 	return programs_are_loading(dp) && !datapath_load_wait(dp, fn, arg);
 }
 
-bool datapath_load_pending(const struct datapath *dp)
+bool datapath_load_is_pending(const struct datapath *dp)
 {
 	return (programs_are_loading(dp) && !dp->error[0]) || (dp->module.under_way && !dp->module.failed_ms);
 }
@@ -212,7 +212,7 @@ int datapath_load(struct datapath *dp)
 	if (!job)
 		return -ENOMEM;
 	job->dp = dp;
-	job->self = datapath_self(dp);
+	job->self = datapath_own_node(dp);
 	job->work.data = job;
 	err = uv_queue_work(dp->netd->loop, &job->work, load_work, load_done);
 	if (err) {

@@ -50,14 +50,14 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	struct link_entry link = {};
 	bool tunnel = false;
 
-	if (info->number == datapath_self(dp))
+	if (info->number == datapath_own_node(dp))
 		memcpy(link.mac, v->link.mac, 6);
 	else if (link_entry_get(dp, v, info->number, &link))
 		tunnel = front_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
 		memcpy(link.mac, datapath_nodes_mac(dp, info), 6);
-	if (dip_peer_set(dip_bpf_mem(dp->bpf), v->slot, info->number, any_mac(link.mac) ? link.mac : NULL,
-			 tunnel) == -ENOSPC)
+	if (dip_peer_set(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
+			 any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
 }
 
@@ -91,7 +91,7 @@ void datapath_nodes_apply(struct datapath *dp)
 		if (!info || !info->number || info->number > NODES_MAX)
 			continue;
 		peer_apply_all(dp, info);
-		if (!nodes_in_datapath(info) || (dp->behind && info->number == datapath_self(dp)))
+		if (!nodes_in_datapath(info) || (dp->behind && info->number == datapath_own_node(dp)))
 			continue;
 		live[n++] = info->number;
 		if (info->flags & NODE_SERVES)
@@ -99,13 +99,13 @@ void datapath_nodes_apply(struct datapath *dp)
 	}
 	/* Until a node has reported that its data path is ready, use all live nodes. */
 	if (n_serving)
-		dip_homes_set(dip_bpf_mem(dp->bpf), serving, n_serving);
+		dip_homes_set(dip_bpf_get_tables(dp->bpf), serving, n_serving);
 	else
-		dip_homes_set(dip_bpf_mem(dp->bpf), live, n);
+		dip_homes_set(dip_bpf_get_tables(dp->bpf), live, n);
 	datapath_nodes_push(dp);
 }
 
-void datapath_behind(struct datapath *dp, bool behind)
+void datapath_set_lagging(struct datapath *dp, bool behind)
 {
 	dp->behind = behind;
 	datapath_nodes_apply(dp);
@@ -206,6 +206,7 @@ static const struct kddm_linker linker = {
 
 void datapath_nodes_start(struct datapath *dp)
 {
-	if (kddm_link(nodes_set(dp), &linker, dp) || peer_handle(dp->netd->peers, "vip-mac", on_mac, dp))
+	if (kddm_add_observer(nodes_set(dp), &linker, dp) ||
+	    peer_register_handler(dp->netd->peers, "vip-mac", on_mac, dp))
 		datapath_set_error(dp, "cannot track the cluster's nodes");
 }

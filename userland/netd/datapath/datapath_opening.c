@@ -57,8 +57,8 @@ static void end(struct datapath *dp, struct opening *o)
 static struct opening *begin(struct datapath *dp, const struct vip *v, const struct port_key *k,
 			     const char *app)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
-	uint32_t self = datapath_self(dp);
+	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
+	uint32_t self = datapath_own_node(dp);
 	struct opening *o = dp->hold ? calloc(1, sizeof(*o)) : NULL;
 
 	if (!o || hold_begin(dp->hold, datapath_hold_key(v, k), app)) {
@@ -69,8 +69,8 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	o->key = *k;
 	o->next = dp->openings;
 	dp->openings = o;
-	dip_slot_hold(mem, v->slot, port_is_udp(k), k->port, self, self,
-		      dip_slot_get(mem, v->slot, port_is_udp(k), k->port).epoch);
+	dip_slot_set_hold(mem, v->slot, port_is_udp(k), k->port, self, self,
+			  dip_slot_get(mem, v->slot, port_is_udp(k), k->port).epoch);
 	return o;
 }
 
@@ -78,9 +78,10 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 static uint32_t remote_responder(struct datapath *dp, const struct port_key *k)
 {
 	uint32_t lessee = dp->lessee[k->port / BLOCK_PORTS];
-	uint32_t home = lessee ?: dip_home_port(dip_bpf_mem(dp->bpf), port_is_udp(k), k->port);
+	uint32_t home =
+		lessee ?: dip_port_default_responder(dip_bpf_get_tables(dp->bpf), port_is_udp(k), k->port);
 
-	return home == datapath_self(dp) ? 0 : home;
+	return home == datapath_own_node(dp) ? 0 : home;
 }
 
 void datapath_opening_begin(struct datapath *dp, const struct port_key *k, const char *app)
@@ -127,7 +128,7 @@ bool datapath_opening_claimed(struct datapath *dp, const struct kddm_object *por
 {
 	const struct port_key *k = port->key;
 	const struct vip *v = datapath_ports_vip(dp, k);
-	uint32_t home = v && port->owner == datapath_self(dp) ? remote_responder(dp, k) : 0;
+	uint32_t home = v && port->owner == datapath_own_node(dp) ? remote_responder(dp, k) : 0;
 	struct opening *o = find(dp, k);
 	struct port_value pv;
 	unsigned int lease_ms;

@@ -31,10 +31,10 @@ void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct p
 			const struct port_value *pv, uint16_t epoch, bool releasing)
 {
 	if (pv->flags & PORT_SOURCE && !port_is_udp(k) && !releasing)
-		dip_slot_lease(dip_bpf_mem(dp->bpf), v->slot, false, k->port, pv->node);
+		dip_slot_set_lessee(dip_bpf_get_tables(dp->bpf), v->slot, false, k->port, pv->node);
 	else
-		dip_slot_own(dip_bpf_mem(dp->bpf), v->slot, port_is_udp(k), k->port, pv->node, epoch,
-			     releasing);
+		dip_slot_set_owner(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port, pv->node,
+				   epoch, releasing);
 }
 
 /* Called when the hold queue has drained. Opens the slot if this node still owns the port. */
@@ -50,7 +50,7 @@ static void on_queue_drained(void *arg, struct hold_key key)
 		return;
 	k.vip = v->value.index;
 	obj = kddm_find(dp->netd->sets.ports, &k, sizeof(k));
-	if (!obj || obj->owner != datapath_self(dp) || !datapath_ports_vip(dp, &k))
+	if (!obj || obj->owner != datapath_own_node(dp) || !datapath_ports_vip(dp, &k))
 		return;
 	object_read(obj, &pv, sizeof(pv));
 	datapath_ports_own(dp, v, &k, &pv, obj->epoch, false);
@@ -84,11 +84,11 @@ static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
 	struct port_value pv;
 
 	if (obj && port_is_ring(obj))
-		obj = datapath_group_member_on(c->dp, &k, datapath_self(c->dp), 0);
+		obj = datapath_group_member_on(c->dp, &k, datapath_own_node(c->dp), 0);
 	if (!obj)
 		return false;
 	object_read(obj, &pv, sizeof(pv));
-	return pv.state == PORT_HOLD && pv.next == datapath_self(c->dp);
+	return pv.state == PORT_HOLD && pv.next == datapath_own_node(c->dp);
 }
 
 /* Deletes stale conntrack entries for all ports that one log entry moves to this node. */
@@ -112,8 +112,8 @@ static void flush_conntrack(void *arg, uint64_t index)
 static void apply_hold(struct datapath *dp, const struct vip *v, const struct port_key *k,
 		       const struct port_value *pv, uint16_t epoch)
 {
-	struct dip_mem *mem = dip_bpf_mem(dp->bpf);
-	uint32_t self = datapath_self(dp);
+	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
+	uint32_t self = datapath_own_node(dp);
 
 	if (pv->node == self && datapath_hold_is_late(dp, pv->app)) {
 		/*
@@ -122,7 +122,7 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 		 */
 		if (pv->flags & PORT_SOURCE &&
 		    dip_slot_get(mem, v->slot, port_is_udp(k), k->port).owner != self)
-			dip_slot_lease(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
+			dip_slot_set_lessee(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
 		return;
 	}
 	dp->comers |= pv->next == self && pv->node != self;
@@ -134,7 +134,7 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 	} else if (dp->hold) {
 		hold_discard(dp->hold, datapath_hold_key(v, k));
 	}
-	dip_slot_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
+	dip_slot_set_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
 }
 
 /* Writes the slot of an unclaimed port. */
@@ -143,18 +143,18 @@ static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool ud
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
 
 	if (lessee && dp->gives[port / BLOCK_PORTS])
-		dip_slot_spare(dip_bpf_mem(dp->bpf), v->slot, udp, port, lessee);
+		dip_slot_set_spare(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else if (lessee)
-		dip_slot_lease(dip_bpf_mem(dp->bpf), v->slot, udp, port, lessee);
+		dip_slot_set_lessee(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else
-		dip_slot_free(dip_bpf_mem(dp->bpf), v->slot, udp, port);
+		dip_slot_free(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
 }
 
 /* A claim or the ring of a load-balanced port was added, changed or removed. */
 static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_key *k)
 {
 	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port,
-			   datapath_group_member_on(dp, k, datapath_self(dp), 0));
+			   datapath_group_member_on(dp, k, datapath_own_node(dp), 0));
 	datapath_group_update(dp, k);
 }
 
@@ -208,11 +208,11 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		return;
 	}
 	object_read(obj, &pv, sizeof(pv));
-	if (pv.node == datapath_self(dp))
+	if (pv.node == datapath_own_node(dp))
 		dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, true);
 	if (pv.state == PORT_HOLD) {
 		apply_hold(dp, v, k, &pv, obj->epoch);
-	} else if (pv.node == datapath_self(dp)) {
+	} else if (pv.node == datapath_own_node(dp)) {
 		apply_own(dp, v, k, &pv, obj->epoch);
 	} else {
 		datapath_ports_own(dp, v, k, &pv, obj->epoch, false);
@@ -255,7 +255,7 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 /* Returns true if the slot already has the value for an unclaimed port. */
 static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
-	struct dip_slot s = dip_slot_get(dip_bpf_mem(dp->bpf), v->slot, udp, port);
+	struct dip_slot s = dip_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
 
 	return lessee ? s.flags & DIP_SLOT_LEASED && s.owner == lessee &&
@@ -372,12 +372,12 @@ static const struct kddm_linker block_linker = {
 
 void datapath_ports_start(struct datapath *dp)
 {
-	if (kddm_link(dp->netd->sets.ports, &linker, dp) ||
-	    kddm_link(dp->netd->sets.blocks, &block_linker, dp))
+	if (kddm_add_observer(dp->netd->sets.ports, &linker, dp) ||
+	    kddm_add_observer(dp->netd->sets.blocks, &block_linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's port claims");
 }
 
-bool datapath_serves(struct datapath *dp, const char *app)
+bool datapath_is_serving(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_value pv;
@@ -405,14 +405,14 @@ bool datapath_holds_packets(struct datapath *dp)
 		if (!v || port_is_ring(obj))
 			continue;
 		object_read(obj, &pv, sizeof(pv));
-		if ((pv.state == PORT_HOLD && pv.node == datapath_self(dp)) ||
+		if ((pv.state == PORT_HOLD && pv.node == datapath_own_node(dp)) ||
 		    (dp->hold && hold_is_held(dp->hold, datapath_hold_key(v, obj->key))))
 			return true;
 	}
 	return false;
 }
 
-void datapath_sweep(struct datapath *dp, const char *app)
+void datapath_destroy_leftover_connections(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_value pv;
@@ -425,10 +425,10 @@ void datapath_sweep(struct datapath *dp, const char *app)
 		int n;
 
 		object_read(obj, &pv, sizeof(pv));
-		if (!v || strcmp(pv.app, app) || pv.node == datapath_self(dp) ||
-		    (k->node && datapath_group_member_on(dp, k, datapath_self(dp), k->node)))
+		if (!v || strcmp(pv.app, app) || pv.node == datapath_own_node(dp) ||
+		    (k->node && datapath_group_member_on(dp, k, datapath_own_node(dp), k->node)))
 			continue;
-		addr = vips_addr(v);
+		addr = vip_ip_address(v);
 		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port, datapath_flow_is_exception, dp);
 		if (n < 0)
 			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));

@@ -111,10 +111,10 @@ static void write_reset_deadline(const struct group_heartbeat *p)
 
 		until_ns = MIN(until_ns, partner->rings == p->rings ? partner->promise_ns : 0);
 	}
-	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_jiffies(p->dp->bpf, until_ns, &jiffies)))
+	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_time_to_jiffies(p->dp->bpf, until_ns, &jiffies)))
 		jiffies = 1; /* a deadline in the past */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
-		dip_group_doubt(dip_bpf_mem(p->dp->bpf), (unsigned int)__builtin_ctzll(left), jiffies);
+		dip_group_doubt(dip_bpf_get_tables(p->dp->bpf), (unsigned int)__builtin_ctzll(left), jiffies);
 }
 
 struct call {
@@ -365,7 +365,7 @@ void group_heartbeat_follow(struct datapath *dp)
 		int group = __builtin_ctzll(left);
 
 		for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
-			shares[dip_bpf_mem(dp->bpf)->groups[group].node[i] & NODES_MAX] = true;
+			shares[dip_bpf_get_tables(dp->bpf)->groups[group].node[i] & NODES_MAX] = true;
 		shares[dp->groups.fronts[group].front] = shares[dp->groups.fronts[group].deputy] = true;
 	}
 	p->rings = dp->synced ? newest_ring(dp) : 0;
@@ -373,7 +373,7 @@ void group_heartbeat_follow(struct datapath *dp)
 	for (uint16_t node = 1; node <= NODES_MAX; node++) {
 		struct partner *partner = &p->of[node];
 
-		partner->state = next_state(dp, node, shares[node] && node != datapath_self(dp));
+		partner->state = next_state(dp, node, shares[node] && node != datapath_own_node(dp));
 		if (partner->state == PARTNER_NONE)
 			*partner = (struct partner){.calls = partner->calls};
 		else
@@ -397,7 +397,7 @@ int group_heartbeat_start(struct datapath *dp)
 	uv_timer_init(dp->netd->loop, &p->timer);
 	p->timer.data = p;
 	dp->groups.pulse = p;
-	return peer_handle(dp->netd->peers, "group-pulse", on_heartbeat, dp->netd);
+	return peer_register_handler(dp->netd->peers, "group-pulse", on_heartbeat, dp->netd);
 }
 
 static void on_closed(uv_handle_t *handle)

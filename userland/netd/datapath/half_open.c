@@ -74,10 +74,10 @@ static void list_one(void *arg, const struct half_open *h)
 	l->len += sizeof(q);
 }
 
-uint8_t *datapath_half_open(struct datapath *dp, const char *app, size_t *size)
+uint8_t *datapath_list_half_open(struct datapath *dp, const char *app, size_t *size)
 {
 	struct listing l = {.dp = dp, .app = app};
-	int err = dp->bpf ? dip_bpf_half_open(dp->bpf, list_one, &l) : 0;
+	int err = dp->bpf ? dip_bpf_list_half_open(dp->bpf, list_one, &l) : 0;
 
 	if (err)
 		log_debug("%s: cannot list TCP handshakes in progress: %s", app, strerror(-err));
@@ -169,7 +169,7 @@ void datapath_half_open_stop(void)
 	}
 }
 
-bool datapath_pending_conns(const struct datapath *dp)
+bool datapath_supports_pending_conns(const struct datapath *dp)
 {
-	return dp->bpf && dip_bpf_pending_can(dp->bpf);
+	return dp->bpf && dip_bpf_pending_is_supported(dp->bpf);
 }

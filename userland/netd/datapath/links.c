@@ -7,7 +7,7 @@
 #include "reach.h"
 #include "userland/netd/datapath/director/front_entries.h"
 
-uint32_t links_working(const struct datapath *dp, uint32_t node)
+uint32_t links_working_vips(const struct datapath *dp, uint32_t node)
 {
 	struct link_entry link;
 	uint32_t vips = 0;
@@ -33,7 +33,7 @@ static bool any_node_has_link(const struct datapath *dp, const struct vip *v)
 	return false;
 }
 
-uint32_t links_cut_off(const struct datapath *dp, uint32_t node)
+uint32_t links_cut_off_vips(const struct datapath *dp, uint32_t node)
 {
 	struct fault_entry fault;
 	uint32_t vips = 0;

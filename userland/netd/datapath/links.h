@@ -11,12 +11,12 @@
 struct datapath;
 
 /* Returns the VIPs that the node exposes on an interface with a carrier. */
-uint32_t links_working(const struct datapath *dp, uint32_t node);
+uint32_t links_working_vips(const struct datapath *dp, uint32_t node);
 /*
  * Returns the VIPs whose link the node has lost while another node has its link. If a switch fails, no node
  * is therefore cut off, because none is better than the others.
  */
-uint32_t links_cut_off(const struct datapath *dp, uint32_t node);
+uint32_t links_cut_off_vips(const struct datapath *dp, uint32_t node);
 /* Returns the VIPs on which the application has ports. */
 uint32_t links_used_by(const struct datapath *dp, const char *app);
 

@@ -121,7 +121,7 @@ static const uint8_t *mac_for_clients(const struct vip *v)
 static struct reach_fault explain_missed_probe(struct series *s, const char *from)
 {
 	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	bool watched = s->tap >= 0;
 	unsigned int seen = watched ? vips_frame_tap_read(s->tap, &addr, s->test.link.mac) : 0;
 	char name[TCX_NAME_SIZE], mac[MAC_TEXT];
@@ -168,7 +168,7 @@ static struct reach_fault evaluate(struct series *s, const struct ipaddr *client
 	struct datapath *dp = s->reach->dp;
 	const char *from = datapath_node_name(dp, s->test.node);
 	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	if (count_probes(dp, v) == s->test.probes && uv_now(dp->netd->loop) >= s->filtered_until_ms)
 		return explain_missed_probe(s, from);
@@ -193,7 +193,7 @@ static void watch_interface(struct series *s, bool on)
 /* The text names the node that tested, so it is kept while the cause stays the same. */
 static void record(struct series *s, struct reach_fault found)
 {
-	struct ipaddr addr = vips_addr(vip_of(s));
+	struct ipaddr addr = vip_ip_address(vip_of(s));
 
 	s->failures = found.cause ? s->failures + 1 : 0;
 	watch_interface(s, found.cause && found.cause < REACH_ROUTING);
@@ -256,11 +256,11 @@ static size_t list_clients(const struct datapath *dp, const struct vip *v, uint3
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->number == datapath_self(dp) || !nodes_in_datapath(info) ||
+		if (info->number == datapath_own_node(dp) || !nodes_in_datapath(info) ||
 		    info->flags & NODE_AWAY || !link_entry_get(dp, v, info->number, &link))
 			continue;
 		nodes[n++] = info->number;
-		*before += info->number < datapath_self(dp);
+		*before += info->number < datapath_own_node(dp);
 	}
 	return n;
 }
@@ -272,7 +272,7 @@ static bool must_resolve(const struct series *s, size_t before)
 		return false;
 	if (!(s->setup.flags & DIP_VIP_FRONT))
 		return before < RESOLVERS;
-	return s->setup.director == datapath_self(s->reach->dp) && !front_hooks_exist();
+	return s->setup.director == datapath_own_node(s->reach->dp) && !front_hooks_exist();
 }
 
 /* The other nodes take turns, so that a fault of one of them does not fail consecutive tests. */
@@ -280,7 +280,7 @@ static void begin_test(struct series *s)
 {
 	struct datapath *dp = s->reach->dp;
 	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	uint32_t nodes[NODES_MAX];
 	size_t before, n = list_clients(dp, v, nodes, &before);
 	char mac[MAC_TEXT];

@@ -54,6 +54,6 @@ const char *reach_cause_name(enum reach_cause cause);
 /* Returns true if any node has published a fault of the VIP. */
 bool reach_has_problem(const struct datapath *dp, const struct vip *v);
 /* Adds the published faults of all nodes to the problem list of `status`. */
-void reach_problems(const struct datapath *dp, json_t *list);
+void reach_list_problems(const struct datapath *dp, json_t *list);
 
 #endif

@@ -105,7 +105,7 @@ static void finish(struct reach_client *c, struct test *t)
 /* Closing a packet socket takes milliseconds, so it stays open as long as it fits the VIP. */
 static void close_stale(struct client_socket *s, const struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	if (!s->ifindex || (v->exposed && v->link.index == s->ifindex && ipaddr_equal(&addr, &s->addr)))
 		return;
@@ -137,7 +137,7 @@ static int socket_for(struct reach_client *c, const struct vip *v)
 	close_stale(s, v);
 	if (s->ifindex)
 		return s->fd;
-	s->addr = vips_addr(v);
+	s->addr = vip_ip_address(v);
 	s->fd = vips_frame_reply_socket(&s->addr, v->link.index);
 	s->ifindex = s->fd < 0 ? 0 : v->link.index;
 	return s->fd;
@@ -147,8 +147,8 @@ static int socket_for(struct reach_client *c, const struct vip *v)
 static int send_frames(struct reach_client *c, const struct vip *v, uint32_t node, const uint8_t mac[6],
 		       bool resolve, const struct ipaddr *control)
 {
-	const struct dip_conf *conf = dip_bpf_mem(c->dp->bpf)->conf;
-	struct ipaddr addr = vips_addr(v);
+	const struct dip_conf *conf = dip_bpf_get_tables(c->dp->bpf)->conf;
+	struct ipaddr addr = vip_ip_address(v);
 	int fd = socket_for(c, v), err;
 	struct vips_frame frame;
 	struct dip_hop hop;
@@ -185,7 +185,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    json_unpack(request, "{si,sI,ss,sb,s?s}", "index", &t->index, "since", &since, "mac", &mac,
 			"resolve", &resolve, "control", &control_text) ||
 	    !mac_parse(mac, t->mac) || (*control_text && !ipaddr_parse(control_text, &control)) ||
-	    !(v = vips_at(dp, t->index)) || !v->exposed || !v->link.carrier ||
+	    !(v = vips_find_by_index(dp, t->index)) || !v->exposed || !v->link.carrier ||
 	    v->value.since_ms != (uint64_t)since) {
 		free(t);
 		refuse(call);
@@ -215,7 +215,7 @@ int reach_client_start(struct datapath *dp)
 	c->tick = (struct beat){.every_ms = WAIT_MS, .due = on_tick, .arg = c};
 	beat_start(&c->tick);
 	dp->reach_client = c;
-	return peer_handle(dp->netd->peers, REACH_REQUEST, on_request, dp->netd);
+	return peer_register_handler(dp->netd->peers, REACH_REQUEST, on_request, dp->netd);
 }
 
 void reach_client_stop(struct datapath *dp)

@@ -45,7 +45,7 @@ static const char *remedy_of(const char *name)
 /* Returns the number of nodes with a fault. `list` may be NULL. */
 static int list_faults(const struct datapath *dp, const struct vip *v, json_t *list)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	const struct kddm_object *obj;
 	struct fault_entry e;
 	int n = 0;
@@ -70,7 +70,7 @@ bool reach_has_problem(const struct datapath *dp, const struct vip *v)
 	return list_faults(dp, v, NULL) > 0;
 }
 
-void reach_problems(const struct datapath *dp, json_t *list)
+void reach_list_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used)

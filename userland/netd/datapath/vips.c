@@ -22,19 +22,19 @@
 
 #define BACKOFF_MS 1000
 
-struct ipaddr vips_addr(const struct vip *v)
+struct ipaddr vip_ip_address(const struct vip *v)
 {
 	return ipaddr_of(v->key.family, v->key.addr);
 }
 
 static const char *vip_text(const struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	return ipaddr_text(&addr);
 }
 
-const struct vip *vips_at(const struct datapath *dp, unsigned int index)
+const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int index)
 {
 	return index < DATAPATH_VIPS && dp->vips[index].used ? &dp->vips[index] : NULL;
 }
@@ -42,7 +42,7 @@ const struct vip *vips_at(const struct datapath *dp, unsigned int index)
 struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		struct ipaddr has = vips_addr(&dp->vips[i]);
+		struct ipaddr has = vip_ip_address(&dp->vips[i]);
 
 		if (dp->vips[i].used && ipaddr_equal(&has, addr))
 			return &dp->vips[i];
@@ -101,7 +101,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 	if (dev[0])
 		index = link->index;
 	if (!err)
-		err = rtnl_addr_network(dp->rtnl, index, addr, &index, &net_prefix, own);
+		err = rtnl_find_address_network(dp->rtnl, index, addr, &index, &net_prefix, own);
 	if (err == -EINTR && own->family) {
 		guess = err;
 		err = 0;
@@ -144,25 +144,25 @@ static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct
 		    struct ipaddr *own)
 {
 	const struct node_info *self =
-		nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), datapath_self(dp));
+		nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), datapath_own_node(dp));
 	struct ipaddr addr = self ? ipaddr_of(DIP_INET, &self->ipv4) : (struct ipaddr){.family = DIP_INET};
 	int index = rtnl_addr_exists(dp->rtnl, &addr);
 
 	if (index <= 0)
 		return index ?: -ENODEV;
 	return rtnl_link_get(dp->rtnl, dev[0] ? 0 : index, dev, link)
-		       ?: rtnl_addr_first(dp->rtnl, link->index, family, own);
+		       ?: rtnl_get_first_address(dp->rtnl, link->index, family, own);
 }
 
 /* Like check_link(), but in director mode also accepts a node that is behind a router. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
 		     struct ipaddr *own, bool *far, struct vips_why *why)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	char dev[IFNAMSIZ];
 	int err;
 
-	vips_dev_of(v->value.devs, datapath_node_name(dp, datapath_self(dp)), dev);
+	vips_dev_of(v->value.devs, datapath_node_name(dp, datapath_own_node(dp)), dev);
 	*far = false;
 	err = check_link(dp, &addr, prefix, dev, link, own, why);
 	if (err != -EINVAL || own->family || !has_front(v))
@@ -176,7 +176,7 @@ static int find_link(struct datapath *dp, const struct vip *v, unsigned int pref
 
 int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 {
-	struct ipaddr wanted = vips_addr(v), *addr = &wanted, own = {};
+	struct ipaddr wanted = vip_ip_address(v), *addr = &wanted, own = {};
 	const uint8_t *mac = v->value.mac;
 	struct rtnl_link found = {};
 	char remedy[64];
@@ -251,13 +251,13 @@ static int set_filter(struct datapath *dp, struct vip *v)
 		return undo_promisc(dp->rtnl, &v->link);
 	if (v->link.shares && has_front(v)) /* accepts no other MAC, and needs none in director mode */
 		return 0;
-	return rtnl_filter(dp->rtnl, true, v->link.index, v->value.mac);
+	return rtnl_set_mac_filter(dp->rtnl, true, v->link.index, v->value.mac);
 }
 
 /* The order matters: no packet may be let in before it can be steered, so the local route comes last. */
 static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	const char *what = "the rules";
 	int err = rules_error;
 
@@ -273,11 +273,11 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	}
 	if (!err) {
 		what = "the route";
-		err = rtnl_route_dev(dp->rtnl, true, &addr, v->link.index, &v->own);
+		err = rtnl_set_device_route(dp->rtnl, true, &addr, v->link.index, &v->own);
 	}
 	if (!err) {
 		what = "the neighbour entry";
-		err = rtnl_neigh(dp->rtnl, true, v->link.index, &addr, v->value.mac);
+		err = rtnl_set_neighbour(dp->rtnl, true, v->link.index, &addr, v->value.mac);
 	}
 	if (!err) {
 		what = "the MAC filter";
@@ -285,7 +285,7 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	}
 	if (!err) {
 		what = "the local address";
-		err = rtnl_local(dp->rtnl, true, &addr, v->link.index);
+		err = rtnl_set_local_route(dp->rtnl, true, &addr, v->link.index);
 	}
 	if (err)
 		snprintf(v->state, sizeof(v->state), "cannot set %s on %s: %s", what, v->link.name,
@@ -297,12 +297,12 @@ int vips_set_table(struct datapath *dp, struct vip *v)
 {
 	struct dip_vip_spec spec = {
 		.family = v->key.family, .ifindex = v->link.index, .flags = front_flags(dp, v)};
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	int slot;
 
 	spec.addr = ipaddr_dip(&addr);
 	memcpy(spec.mac, v->value.mac, 6);
-	slot = dip_vip_add(dip_bpf_mem(dp->bpf), &spec);
+	slot = dip_vip_add(dip_bpf_get_tables(dp->bpf), &spec);
 	if (slot < 0)
 		snprintf(v->state, sizeof(v->state), "cannot add the VIP to the BPF table: %s",
 			 strerror(-slot));
@@ -322,7 +322,7 @@ bool vips_any_exposed(const struct datapath *dp)
 /* The caller updates the routing rules afterwards. */
 static void withdraw(struct datapath *dp, struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	if (!v->exposed)
 		return;
@@ -330,19 +330,19 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		datapath_groups_withdraw(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
-	rtnl_local(dp->rtnl, false, &addr, v->link.index);
+	rtnl_set_local_route(dp->rtnl, false, &addr, v->link.index);
 	if (addr.family == DIP_INET) /* vips_host_apply() may have added it */
 		rtnl_purge_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
-		rtnl_filter(dp->rtnl, false, v->link.index, v->value.mac);
-	rtnl_neigh(dp->rtnl, false, v->link.index, &addr, NULL);
-	rtnl_route_dev(dp->rtnl, false, &addr, v->link.index, NULL);
+		rtnl_set_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
+	rtnl_set_neighbour(dp->rtnl, false, v->link.index, &addr, NULL);
+	rtnl_set_device_route(dp->rtnl, false, &addr, v->link.index, NULL);
 	if (!vips_use_link(dp, v->link.name))
 		undo_link(dp->rtnl, v->link.index);
 	if (dp->bpf) {
 		union dip_addr a = ipaddr_dip(&addr);
 
-		dip_vip_del(dip_bpf_mem(dp->bpf), addr.family, &a);
+		dip_vip_del(dip_bpf_get_tables(dp->bpf), addr.family, &a);
 		if (vips_any_exposed(dp)) /* otherwise everything is unloaded later by datapath_detach() */
 			detach_unused(dp);
 	}
@@ -399,7 +399,7 @@ enum exposure { EXPOSE_NOT, EXPOSE_FIRST, EXPOSE_AGAIN };
 /* The first step of bringing up or repairing a VIP: its interface, BPF table entry and programs. */
 static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v), own = {};
+	struct ipaddr addr = vip_ip_address(v), own = {};
 	struct rtnl_link link = {};
 	struct vips_why why = {};
 	bool fresh, far;
@@ -489,7 +489,7 @@ static void expose_all(struct datapath *dp)
 			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
 			    !in_backoff(dp, &dp->vips[i]))
 				step[i] = expose_hooks(dp, &dp->vips[i]);
-	err = vips_host_rules(dp);
+	err = vips_host_install_rules(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		bool fresh = step[i] == EXPOSE_FIRST;
 
@@ -498,7 +498,7 @@ static void expose_all(struct datapath *dp)
 		expose_network(dp, &dp->vips[i], fresh, fresh ? err : 0);
 		failed |= !dp->vips[i].exposed;
 	}
-	dp->postponed |= (failed ? vips_host_rules(dp) : err) != 0;
+	dp->postponed |= (failed ? vips_host_install_rules(dp) : err) != 0;
 }
 
 /*
@@ -522,14 +522,14 @@ static void purge_tables(struct datapath *dp)
 		struct ipaddr addr;
 		const struct vip *v;
 
-		if (dip_vip_at(dip_bpf_mem(dp->bpf), i, &old))
+		if (dip_vip_at(dip_bpf_get_tables(dp->bpf), i, &old))
 			continue;
 		addr = ipaddr_of(old.family, &old.addr);
 		v = vips_find(dp, &addr);
 		if (!v)
 			vips_host_end_connections(dp, &addr);
 		if (!v || !v->exposed)
-			dip_vip_del(dip_bpf_mem(dp->bpf), old.family, &old.addr);
+			dip_vip_del(dip_bpf_get_tables(dp->bpf), old.family, &old.addr);
 	}
 }
 
@@ -552,7 +552,7 @@ void vips_apply(struct datapath *dp)
 {
 	bool any = false, was = false;
 
-	if (!dp->synced || member_witness(dp->netd->member, datapath_self(dp)))
+	if (!dp->synced || member_node_is_witness(dp->netd->member, datapath_own_node(dp)))
 		return;
 	dp->postponed = false;
 	front_schedule_update(dp);
@@ -562,7 +562,7 @@ void vips_apply(struct datapath *dp)
 	}
 	expose_all(dp);
 	report_serving(dp);
-	rtnl_purge(dp->rtnl, keep_config, dp);
+	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
 	ephemeral_ports_apply(dp);
 	vips_host_apply(dp);
 	datapath_keep_hold(dp);
@@ -586,8 +586,8 @@ void vips_withdraw(struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		withdraw(dp, &dp->vips[i]);
-	rtnl_purge(dp->rtnl, keep_config, dp);
-	vips_host_rules(dp);
+	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
+	vips_host_install_rules(dp);
 	vips_host_apply(dp);
 }
 
@@ -637,7 +637,8 @@ static void publish(struct datapath *dp, const char *change, const struct kddm_o
 
 	if (!dp->synced)
 		return;
-	ctl_publish(dp->netd->ctl, "vip", json_pack("{ss,ss}", "change", change, "addr", ipaddr_text(&addr)));
+	ctl_publish_event(dp->netd->ctl, "vip",
+			  json_pack("{ss,ss}", "change", change, "addr", ipaddr_text(&addr)));
 }
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
@@ -699,6 +700,6 @@ static const struct kddm_linker linker = {
 void vips_start(struct datapath *dp)
 {
 	vips_hooks_start(dp);
-	if (kddm_link(dp->netd->sets.vips, &linker, dp))
+	if (kddm_add_observer(dp->netd->sets.vips, &linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's VIPs");
 }

@@ -35,8 +35,8 @@ struct vip {
 };
 
 /* Returns the VIP for a vip_value.index or port_key.vip, or NULL. */
-const struct vip *vips_at(const struct datapath *dp, unsigned int index);
+const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int index);
 struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr);
-struct ipaddr vips_addr(const struct vip *v);
+struct ipaddr vip_ip_address(const struct vip *v);
 
 #endif

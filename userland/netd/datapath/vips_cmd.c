@@ -65,7 +65,7 @@ static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t 
 	struct member_cluster cluster;
 	uint64_t h = addr->family == DIP_INET ? a.a4 : a.a64[0] ^ dip_hash64(a.a64[1]);
 
-	member_cluster(dp->netd->member, &cluster);
+	member_describe_cluster(dp->netd->member, &cluster);
 	for (const char *c = cluster.id; *c; c++)
 		h = dip_hash64(h ^ (uint8_t)*c);
 	h = dip_hash64(h);
@@ -180,7 +180,7 @@ static enum exposure exposure_of(const struct request *r, json_t *answers, json_
 /* Returns why clients cannot rely on the VIP, or NULL if they can. */
 static const char *problem_of(const struct request *r, enum exposure exposure)
 {
-	const struct vip *v = vips_at(r->dp, r->value.index);
+	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
 
 	if (exposure != EXPOSED)
 		return "it is not exposed on all nodes";
@@ -206,14 +206,14 @@ static void done_answered(void *arg, json_t *answers)
 	json_object_set_new(o, "changed", json_boolean(r->changed));
 	if (problem_of(r, exposure))
 		json_object_set_new(o, "problem", json_string(problem_of(r, exposure)));
-	ctl_ok(r->ctl, json_pack("[o]", o));
+	ctl_reply_ok(r->ctl, json_pack("[o]", o));
 	uv_close((uv_handle_t *)&r->again, request_closed);
 }
 
 /* Returns true if the reply should wait until the VIP's mode and director are known. */
 static bool mode_pending(const struct request *r)
 {
-	const struct vip *v = vips_at(r->dp, r->value.index);
+	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
 
 	if (!v || !front_pending(r->dp, v))
 		return false;
@@ -250,7 +250,7 @@ static void applied(void *arg, int status)
 		answer_added(r);
 		return;
 	}
-	ctl_ok(r->ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 1));
+	ctl_reply_ok(r->ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 1));
 	free(r);
 }
 
@@ -370,7 +370,7 @@ static bool director_supported(struct request *r, json_t *answers)
 
 static void check_passed(struct request *r)
 {
-	ctl_ok(r->ctl, NULL);
+	ctl_reply_ok(r->ctl, NULL);
 	free(r);
 }
 
@@ -675,7 +675,7 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 	}
 	obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	if (!obj) {
-		ctl_ok(ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 0));
+		ctl_reply_ok(ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 0));
 		free(r);
 		return;
 	}
@@ -701,6 +701,6 @@ void vips_cmd_start(struct datapath *dp)
 	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check,
 		     dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_handle(n->peers, "vip-check", vips_check_handler, dp))
+	if (peer_register_handler(n->peers, "vip-check", vips_check_handler, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

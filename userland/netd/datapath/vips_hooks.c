@@ -126,7 +126,7 @@ static void on_datapath_request(void *arg, uint32_t from, json_t *request, struc
 
 void vips_hooks_start(struct datapath *dp)
 {
-	if (peer_handle(dp->netd->peers, "vip-datapath", on_datapath_request, dp))
+	if (peer_register_handler(dp->netd->peers, "vip-datapath", on_datapath_request, dp))
 		log_err("cannot register the peer handler for data path checks");
 }
 
@@ -147,13 +147,13 @@ int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
 
 	dip_module_devices(SSI_DIP_TUNNEL, &hooked, 1);
 	if (for_own_devices(dp) == HOOKS_NETFILTER) {
-		if (hooked != ifindex || dip_bpf_foreign(dp->bpf))
+		if (hooked != ifindex || dip_bpf_replaced_old_tables(dp->bpf))
 			err = dip_module_attach(dp->bpf, ifindex, SSI_DIP_TUNNEL);
 		if (!err)
 			dip_bpf_detach(dp->bpf, pin);
 		return err;
 	}
-	if (dip_bpf_link(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
+	if (dip_bpf_link_state(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
 		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
 	return err || !hooked ? err : dip_module_detach(hooked);
 }
@@ -187,7 +187,7 @@ int vips_hooks_attach_queue(struct datapath *dp)
 		return 0;
 	err = attach_queue_hooks(dp, hooks, hold_ifindex(dp->hold));
 	if (err)
-		datapath_set_error(dp, "cannot attach to %s: %s", HOLD_DEVICE, dip_bpf_error());
+		datapath_set_error(dp, "cannot attach to %s: %s", HOLD_DEVICE, dip_bpf_last_error());
 	else
 		dp->queue_hooks = hooks;
 	return err;
@@ -213,7 +213,7 @@ static int attach_bpf(struct datapath *dp, struct vip *v)
 	err = err ?: dip_bpf_attach(dp->bpf, DIP_PROG_TC_IN, v->link.index, 0, pin_of("in", v).name);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %s", v->link.name,
-			 dip_bpf_error());
+			 dip_bpf_last_error());
 		return err;
 	}
 	dip_module_detach(v->link.index);
@@ -234,7 +234,7 @@ static int attach_module(struct datapath *dp, struct vip *v)
 	err = dip_module_attach(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.160s%s", v->link.name,
-			 dip_bpf_error(),
+			 dip_bpf_last_error(),
 			 err == -EPROTO ? "; delete the iptables rules with -j DIP, and restart netd" : "");
 		if (err ==
 		    -EPROTO) /* its tables get no more leases, and it cannot be unloaded while hooked */
@@ -250,8 +250,8 @@ static int attach_module(struct datapath *dp, struct vip *v)
 /* Returns true if this netd or a previous one attached BPF programs to the interface. */
 static bool has_bpf(const struct datapath *dp, const struct vip *v)
 {
-	return v->hooks == HOOKS_EBPF ||
-	       dip_bpf_link(dp->bpf, DIP_PROG_TC_IN, v->link.index, pin_of("in", v).name) != DIP_LINK_NONE;
+	return v->hooks == HOOKS_EBPF || dip_bpf_link_state(dp->bpf, DIP_PROG_TC_IN, v->link.index,
+							    pin_of("in", v).name) != DIP_LINK_NONE;
 }
 
 /*

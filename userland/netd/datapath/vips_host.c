@@ -10,7 +10,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
 
-int vips_host_rules(struct datapath *dp)
+int vips_host_install_rules(struct datapath *dp)
 {
 	struct vip_rule rules[DATAPATH_VIPS];
 	size_t n = 0;
@@ -20,7 +20,7 @@ int vips_host_rules(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		if (!dp->vips[i].exposed)
 			continue;
-		rules[n].addr = vips_addr(&dp->vips[i]);
+		rules[n].addr = vip_ip_address(&dp->vips[i]);
 		memcpy(rules[n++].dev, dp->vips[i].link.name, IFNAMSIZ);
 	}
 	return vip_rules_set(dp->rtnl, rules, n);
@@ -63,7 +63,7 @@ static void keep_nft_tables(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && forwards(&dp->vips[i]))
 			want.pairs[want.n++] =
-				(struct gateway_pair){dp->vips[i].own, vips_addr(&dp->vips[i])};
+				(struct gateway_pair){dp->vips[i].own, vip_ip_address(&dp->vips[i])};
 	same = is->known && !memcmp(is->pairs, want.pairs, sizeof(want.pairs));
 	if (same && (!want.n || gateway_nft_count() == (int)want.n)) {
 		*is = want;
@@ -81,12 +81,12 @@ void vips_host_apply(struct datapath *dp)
 		return;
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
-		struct ipaddr addr = vips_addr(v);
+		struct ipaddr addr = vip_ip_address(v);
 
 		/* With arp_ignore, the kernel answers only for addresses of the interface. */
 		if (v->exposed && (vips_host_arp_ignore(v) ||
 				   (v->key.family == DIP_INET && !strcmp(dp->netd->conf.list_vips, "yes"))))
-			rtnl_address(dp->rtnl, true, &addr, v->link.index);
+			rtnl_set_address(dp->rtnl, true, &addr, v->link.index);
 	}
 	keep_nft_tables(dp);
 }
@@ -115,7 +115,7 @@ void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr)
 		log_notice("ended %d connections on the deleted VIP %s", n, ipaddr_text(addr));
 }
 
-json_t *vips_host_problem(const struct datapath *dp)
+json_t *vips_host_describe_problem(const struct datapath *dp)
 {
 	if (!dp->host.error || !dp->host.n)
 		return NULL;

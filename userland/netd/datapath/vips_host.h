@@ -21,7 +21,7 @@ struct vips_host {
 };
 
 /* Installs the routing rules of the exposed VIPs and removes all others. Returns 0 or -errno. */
-int vips_host_rules(struct datapath *dp);
+int vips_host_install_rules(struct datapath *dp);
 /* Applies the other settings. Call this regularly too, because the kernel reports no change of some. */
 void vips_host_apply(struct datapath *dp);
 /* Aborts the TCP connections on a VIP that the cluster no longer has. */
@@ -29,6 +29,6 @@ void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */
 int vips_host_arp_ignore(const struct vip *v);
 /* Returns a problem for `status`, or NULL. */
-json_t *vips_host_problem(const struct datapath *dp);
+json_t *vips_host_describe_problem(const struct datapath *dp);
 
 #endif

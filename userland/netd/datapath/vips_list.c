@@ -54,7 +54,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 {
 	json_t *nodes = json_array(), *answer, *one, *o;
 	const char *name, *state = "up", *dev = v->devs;
-	const struct vip *here = vips_at(dp, v->index);
+	const struct vip *here = vips_find_by_index(dp, v->index);
 	char mac[18];
 
 	json_object_foreach(answers, name, answer)
@@ -75,7 +75,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 	if (here)
 		front_describe(dp, here, o);
 	json_object_set_new(o, "nodes", nodes);
-	ctl_time_set(o, "since", v->since_ms);
+	ctl_set_time_field(o, "since", v->since_ms);
 	return o;
 }
 
@@ -100,7 +100,7 @@ static void list_answered(void *arg, json_t *answers)
 			json_object_set_new(o, "dev", json_string(v.devs));
 		json_array_append_new(list, o);
 	}
-	ctl_ok(r->ctl, list);
+	ctl_reply_ok(r->ctl, list);
 	free(r);
 }
 
@@ -115,7 +115,7 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 
 static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
 {
-	if (v->exposed && ephemeral_ports_pending(dp))
+	if (v->exposed && ephemeral_ports_are_pending(dp))
 		return VIP_STARTING;
 	return v->state[0] ? v->state : VIP_NOT_YET;
 }
@@ -137,12 +137,12 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 						      "mac", mac, "xdp", v->xdp, "state",
 						      vip_own_state(dp, v), "waits", vips_xdp_waits(dp, v)));
 	}
-	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_pending(dp)));
+	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));
 }
 
 void vips_list_start(struct datapath *dp)
 {
 	ctl_register(dp->netd->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
-	if (peer_handle(dp->netd->peers, "vip-state", on_state, dp))
+	if (peer_register_handler(dp->netd->peers, "vip-state", on_state, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -21,7 +21,7 @@
 /* The Ethernet source is always this node's own MAC, so that no switch learns the shared MAC. */
 void vips_announce(const struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	const uint8_t *mac = v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
 	_close_ int fd = -1;
 
@@ -109,7 +109,7 @@ int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, vo
 	p->done = done;
 	p->arg = arg;
 	memcpy(p->own, v->value.mac, sizeof(p->own));
-	p->addr = vips_addr(v);
+	p->addr = vip_ip_address(v);
 	p->frame = vips_frame_probe(&p->addr, v->link.mac);
 	uv_poll_init(dp->netd->loop, &p->poll, fd);
 	uv_timer_init(dp->netd->loop, &p->timer);

@@ -102,7 +102,7 @@ static void attach(struct datapath *dp, struct vip *v)
 
 	v->xdp_waits = false;
 	if (dip_bpf_attach(dp->bpf, DIP_PROG_XDP, v->link.index, XDP_FLAGS_DRV_MODE, pin.name)) {
-		log_notice("no native XDP on %s, using tc only: %s", v->link.name, dip_bpf_error());
+		log_notice("no native XDP on %s, using tc only: %s", v->link.name, dip_bpf_last_error());
 		v->xdp = "none";
 		return;
 	}
@@ -112,7 +112,7 @@ static void attach(struct datapath *dp, struct vip *v)
 void vips_xdp_attach(struct datapath *dp, struct vip *v)
 {
 	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_link(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	enum dip_link is = dip_bpf_link_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
 
 	if (!strcmp(dp->netd->conf.xdp, "off")) {
 		if (is != DIP_LINK_NONE)
@@ -121,7 +121,8 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 		return;
 	}
 	/* A program that uses another version's tables must be replaced at once. */
-	v->xdp_waits = is != DIP_LINK_OURS && !(is == DIP_LINK_OTHER && dip_bpf_foreign(dp->bpf)) &&
+	v->xdp_waits = is != DIP_LINK_OURS &&
+		       !(is == DIP_LINK_OTHER && dip_bpf_replaced_old_tables(dp->bpf)) &&
 		       takes_turns(dp, v->link.name);
 	if (v->xdp_waits)
 		v->xdp = mode_of(v->link.index);
@@ -145,13 +146,14 @@ bool vips_xdp_may_end(struct datapath *dp, const char *ifname)
 void vips_xdp_detach(struct datapath *dp, struct vip *v)
 {
 	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_link(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	enum dip_link is = dip_bpf_link_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
 
 	v->xdp_waits = false;
 	v->xdp = "none";
 	if (is == DIP_LINK_NONE)
 		return;
-	if (vips_xdp_may_end(dp, v->link.name) || (is == DIP_LINK_OTHER && dip_bpf_foreign(dp->bpf)))
+	if (vips_xdp_may_end(dp, v->link.name) ||
+	    (is == DIP_LINK_OTHER && dip_bpf_replaced_old_tables(dp->bpf)))
 		dip_bpf_detach(dp->bpf, pin.name);
 	else /* until this node's turn, XDP drops the same packets as the module */
 		v->xdp = mode_of(v->link.index);
@@ -205,7 +207,7 @@ static void do_work(struct datapath *dp)
 	struct member_cluster cluster;
 	char ifname[IFNAMSIZ];
 
-	member_cluster(dp->netd->member, &cluster);
+	member_describe_cluster(dp->netd->member, &cluster);
 	if (!first) {
 		if (next_to_detach(dp, ifname))
 			dip_bpf_detach(dp->bpf, pin_of(ifname).name);
@@ -216,7 +218,7 @@ static void do_work(struct datapath *dp)
 		if (dp->vips[i].exposed && dp->vips[i].link.index == first->link.index)
 			attach(dp, &dp->vips[i]);
 	log_notice("XDP %s on %s, set in this node's turn; %s leads the cluster", first->xdp,
-		   first->link.name, member_name(dp->netd->member, cluster.leader));
+		   first->link.name, member_node_name(dp->netd->member, cluster.leader));
 }
 
 /* ---- taking turns ---- */
@@ -250,7 +252,7 @@ static uint32_t holder_of(const struct datapath *dp, const struct kddm_object *t
 
 static void submit(struct datapath *dp, const struct kddm_object *turn, bool take)
 {
-	const struct node_info *self = info_of(dp, datapath_self(dp));
+	const struct node_info *self = info_of(dp, datapath_own_node(dp));
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, true);
 	char text[64];
 	int err = b && self ? 0 : -ENOMEM;
@@ -287,10 +289,10 @@ static bool all_leases_extended(struct datapath *dp)
 /* Nodes without an extended lease are unaffected if the remaining voters form a quorum. */
 static bool others_suffice(struct datapath *dp)
 {
-	const struct node_info *self = info_of(dp, datapath_self(dp));
+	const struct node_info *self = info_of(dp, datapath_own_node(dp));
 	struct member_cluster cluster;
 
-	member_cluster(dp->netd->member, &cluster);
+	member_describe_cluster(dp->netd->member, &cluster);
 	return self && self->lease_ms >= LEASE_MS && cluster.voters_up > 2 && !cluster.one_death_from_loss;
 }
 
@@ -372,10 +374,10 @@ static void on_tick(void *arg)
 	const struct kddm_object *turn = dp->synced ? kddm_find(conf_of(dp), TURN, strlen(TURN)) : NULL;
 	uint32_t holder = holder_of(dp, turn);
 
-	member_lease_longer(dp->netd->member, holder ? LEASE_MS : 0);
+	member_extend_lease(dp->netd->member, holder ? LEASE_MS : 0);
 	if (!dp->synced || uv_now(dp->netd->loop) - dp->xdp_turn.asked_ms < (holder ? 0 : ASK_MS))
 		return;
-	if (holder && holder == datapath_self(dp)) {
+	if (holder && holder == datapath_own_node(dp)) {
 		if (advance_turn(dp)) {
 			step(dp, TURN_NONE);
 			submit(dp, turn, false);

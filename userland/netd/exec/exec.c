@@ -32,13 +32,13 @@ static void fan_out_put(struct fan_out *f)
 {
 	if (--f->pending)
 		return;
-	ctl_ok(f->request, NULL);
+	ctl_reply_ok(f->request, NULL);
 	free(f);
 }
 
 static void report(struct opening *o, const char *error)
 {
-	ctl_event(o->all->request, json_pack("{ss ss*}", "node", o->name, "error", error));
+	ctl_send_event(o->all->request, json_pack("{ss ss*}", "node", o->name, "error", error));
 	fan_out_put(o->all);
 }
 
@@ -87,10 +87,10 @@ static void open_node(struct opening *o, const char *name)
 	json_t *request = json_object();
 
 	snprintf(o->name, sizeof(o->name), "%s", name);
-	o->node = member_find(n->member, name);
+	o->node = member_find_node(n->member, name);
 	if (!o->node)
 		report(o, "no such node; `netctl nodes` lists the nodes");
-	else if (o->node != member_self(n->member) && !member_alive(n->member, o->node))
+	else if (o->node != member_own_number(n->member) && !member_node_is_alive(n->member, o->node))
 		report(o, "the node is not up");
 	else
 		peer_call(n->peers, o->node, "exec-check", request, CHECK_MS, on_checked, o);
@@ -105,7 +105,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 	const char *command = ctl_arg_string(args, "command", "", &bad);
 	struct fan_out *f;
 
-	json_array_foreach(names, i, name) bad |= !nodes_name_valid(json_string_value(name) ?: "");
+	json_array_foreach(names, i, name) bad |= !nodes_name_is_valid(json_string_value(name) ?: "");
 	if (bad) {
 		ctl_fail(r, CTL_USAGE, "`netctl nodes` lists the nodes", "invalid node name");
 		return;
@@ -115,8 +115,9 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
 		return;
 	}
-	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_uid(r), (int)ctl_pid(r),
-		   json_string_value(json_array_get(names, 0)), count > 1 ? " and other nodes" : "", command);
+	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_caller_uid(r),
+		   (int)ctl_caller_pid(r), json_string_value(json_array_get(names, 0)),
+		   count > 1 ? " and other nodes" : "", command);
 	*f = (struct fan_out){.netd = arg, .request = r, .pending = count + 1};
 	json_array_foreach(names, i, name)
 	{
@@ -135,7 +136,7 @@ static void peer_check(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 	if (!allowed)
 		log_notice("refused a command from %s, because netd.conf has exec = no",
-			   member_name(n->member, from));
+			   member_node_name(n->member, from));
 	peer_call_answer(call, json_pack("{sb}", "allowed", allowed));
 }
 
@@ -144,7 +145,7 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	char *origin = (char *)member_name(n->member, from), *self = (char *)member_self_name(n->member);
+	char *origin = (char *)member_node_name(n->member, from), *self = (char *)member_own_name(n->member);
 	char *direct[] = {"ssi-rsh", "--serve", origin, self, NULL};
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
 			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
@@ -157,7 +158,7 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 
 int exec_start(struct netd *n)
 {
-	int err = peer_handle(n->peers, "exec-check", peer_check, n);
+	int err = peer_register_handler(n->peers, "exec-check", peer_check, n);
 
 	/* ctl_exec() logs the request with its command. */
 	ctl_register(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);

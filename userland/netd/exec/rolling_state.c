@@ -48,7 +48,7 @@ static const char *node_key(char key[32], const char *prefix, uint32_t node)
 
 static const char *value_of(struct netd *n, const char *key, char value[ROLLING_TEXT_SIZE])
 {
-	return member_conf(n->member, key, value, ROLLING_TEXT_SIZE) ?: "";
+	return member_get_setting(n->member, key, value, ROLLING_TEXT_SIZE) ?: "";
 }
 
 static uint64_t version_of(struct netd *n, const char *key)
@@ -82,7 +82,7 @@ static json_t *steps_json(struct netd *n)
 static void on_owner_answer(void *arg, int status, json_t *answer)
 {
 	_free_ struct pending *p = arg;
-	const char *owner = member_name(p->netd->member, p->node);
+	const char *owner = member_node_name(p->netd->member, p->node);
 
 	if (status < 0) {
 		ctl_fail(p->request, CTL_FAILED, "repeat the command when that node is back or declared dead",
@@ -92,7 +92,7 @@ static void on_owner_answer(void *arg, int status, json_t *answer)
 	}
 	if (field_true(answer, "locked"))
 		json_object_set_new(p->json, "owner", json_string(owner));
-	ctl_ok(p->request, json_pack("[o]", p->json));
+	ctl_reply_ok(p->request, json_pack("[o]", p->json));
 }
 
 static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
@@ -104,8 +104,8 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	json_t *state = json_pack("{ss so}", "record", record, "nodes", steps_json(n));
 	struct pending *p;
 
-	if (owner == member_self(n->member) || !member_alive(n->member, owner))
-		ctl_ok(r, json_pack("[O]", state));
+	if (owner == member_own_number(n->member) || !member_node_is_alive(n->member, owner))
+		ctl_reply_ok(r, json_pack("[O]", state));
 	else if ((p = pending_new(n, r, state, owner)))
 		peer_call(n->peers, owner, "rolling-locked", args, LIMIT_MS, on_owner_answer, p);
 	json_decref(state);
@@ -159,7 +159,7 @@ static void put_done(void *arg, int status, uint64_t index)
 	else if (status < 0)
 		ctl_fail_status(p->request, status, "the rolling operation");
 	else
-		ctl_ok(p->request, NULL);
+		ctl_reply_ok(p->request, NULL);
 	json_decref(p->json);
 }
 
@@ -169,7 +169,7 @@ static void ctl_put(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	struct pending *p = pending_new(n, r, args, name ? member_find(n->member, name) : 0);
+	struct pending *p = pending_new(n, r, args, name ? member_find_node(n->member, name) : 0);
 
 	if (p)
 		kddm_write_begin(n->kddm, &write, p);
@@ -179,5 +179,5 @@ int rolling_state_start(struct netd *n)
 {
 	ctl_register(n->ctl, "rolling-state", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_state, n);
 	ctl_register(n->ctl, "rolling-put", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_put, n);
-	return peer_handle(n->peers, "rolling-locked", peer_locked, n);
+	return peer_register_handler(n->peers, "rolling-locked", peer_locked, n);
 }

@@ -19,7 +19,7 @@ static void on_due(uv_timer_t *timer)
 	((struct later *)timer)->fn(timer->data);
 }
 
-struct later *later_call(uv_loop_t *loop, uint64_t ms, later_fn *fn, void *arg)
+struct later *deferred_call_schedule(uv_loop_t *loop, uint64_t ms, later_fn *fn, void *arg)
 {
 	struct later *l = must(malloc(sizeof(*l)));
 
@@ -31,7 +31,7 @@ struct later *later_call(uv_loop_t *loop, uint64_t ms, later_fn *fn, void *arg)
 	return l;
 }
 
-void later_cancel(struct later **l)
+void deferred_call_cancel(struct later **l)
 {
 	if (*l)
 		uv_close((uv_handle_t *)take_ptr(*l), on_closed);

@@ -9,8 +9,8 @@ struct later;
 typedef void later_fn(void *arg);
 
 /* The result is valid until `fn` is called, and is needed only to cancel the call. */
-struct later *later_call(uv_loop_t *loop, uint64_t ms, later_fn *fn, void *arg);
+struct later *deferred_call_schedule(uv_loop_t *loop, uint64_t ms, later_fn *fn, void *arg);
 /* *l may be NULL, and is set to NULL. */
-void later_cancel(struct later **l);
+void deferred_call_cancel(struct later **l);
 
 #endif

@@ -42,7 +42,7 @@ void rtnl_close(struct rtnl *r)
 	free(r);
 }
 
-struct nlmsghdr *rtnl_request(char *buf, uint16_t type, uint16_t flags)
+struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags)
 {
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 
@@ -51,7 +51,7 @@ struct nlmsghdr *rtnl_request(char *buf, uint16_t type, uint16_t flags)
 	return nlh;
 }
 
-int rtnl_change(struct rtnl *r, struct nlmsghdr *nlh, bool add)
+int rtnl_send_change(struct rtnl *r, struct nlmsghdr *nlh, bool add)
 {
 	int err = nl_talk(r->nl, nlh, NULL, NULL);
 
@@ -125,7 +125,7 @@ int rtnl_link_get(struct rtnl *r, int index, const char *name, struct rtnl_link 
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
 	struct rtnl_link link = {};
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETLINK, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETLINK, 0);
 	struct ifinfomsg *ifi = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifi));
 	int err;
 
@@ -144,13 +144,13 @@ int rtnl_link_get(struct rtnl *r, int index, const char *name, struct rtnl_link 
 static int link_flags(struct rtnl *r, int index, unsigned int flags, unsigned int change_mask)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_NEWLINK, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_NEWLINK, 0);
 	struct ifinfomsg *ifi = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifi));
 
 	ifi->ifi_index = index;
 	ifi->ifi_flags = flags;
 	ifi->ifi_change = change_mask;
-	return rtnl_change(r, nlh, true);
+	return rtnl_send_change(r, nlh, true);
 }
 
 int rtnl_link_up(struct rtnl *r, int index)
@@ -161,7 +161,7 @@ int rtnl_link_up(struct rtnl *r, int index)
 int rtnl_link_add(struct rtnl *r, const char *name, const char *kind)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
 	struct nlattr *info;
 
 	mnl_nlmsg_put_extra_header(nlh, sizeof(struct ifinfomsg));
@@ -169,20 +169,20 @@ int rtnl_link_add(struct rtnl *r, const char *name, const char *kind)
 	info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
 	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, kind);
 	mnl_attr_nest_end(nlh, info);
-	return rtnl_change(r, nlh, true);
+	return rtnl_send_change(r, nlh, true);
 }
 
 int rtnl_link_del(struct rtnl *r, int index)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_DELLINK, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_DELLINK, 0);
 	struct ifinfomsg *ifi = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifi));
 
 	ifi->ifi_index = index;
-	return rtnl_change(r, nlh, false);
+	return rtnl_send_change(r, nlh, false);
 }
 
-int rtnl_promisc(struct rtnl *r, bool on, int index)
+int rtnl_set_promiscuous(struct rtnl *r, bool on, int index)
 {
 	return link_flags(r, index, on ? IFF_PROMISC : 0, IFF_PROMISC);
 }
@@ -269,15 +269,15 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 static int addr_search(struct rtnl *r, struct addr_search *s)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETADDR, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETADDR, 0);
 	struct ifaddrmsg *ifa = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifa));
 
 	ifa->ifa_family = ipaddr_af(&s->addr);
 	return nl_dump(r->nl, nlh, NULL, addr_cb, s);
 }
 
-int rtnl_addr_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-		      uint8_t *out_prefix, struct ipaddr *own)
+int rtnl_find_address_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
+			      uint8_t *out_prefix, struct ipaddr *own)
 {
 	struct addr_search s = {.addr = *addr, .index = index};
 	int err = addr_search(r, &s);
@@ -300,7 +300,7 @@ int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr)
 	return s.exact ?: err;
 }
 
-int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)
+int rtnl_get_first_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)
 {
 	struct addr_search s = {.addr.family = family, .index = index};
 	int err = addr_search(r, &s);
@@ -309,7 +309,7 @@ int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *ow
 	return own->family ? 0 : err ?: -ENODEV;
 }
 
-int rtnl_talk(struct rtnl *r, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)
+int rtnl_send_and_receive(struct rtnl *r, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)
 {
 	return nl_talk(r->nl, nlh, cb, arg);
 }

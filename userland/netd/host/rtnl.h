@@ -47,27 +47,28 @@ int rtnl_link_del(struct rtnl *r, int index);
  * -ENODEV if there is none. -EINTR means that every dump was interrupted; if own->family is set, the result
  * is valid but a longer prefix may exist.
  */
-int rtnl_addr_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-		      uint8_t *out_prefix, struct ipaddr *own);
+int rtnl_find_address_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
+			      uint8_t *out_prefix, struct ipaddr *own);
 /* Returns the ifindex on which something other than netd configured `addr`, 0 if there is none, or -errno. */
 int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr);
 /* Gets the interface's first global address of a family. Returns -ENODEV if it has none. */
-int rtnl_addr_first(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
+int rtnl_get_first_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
 /* Returns 1 if `addr` is the next hop of a route, 0 if not, or -errno. */
 int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr);
 
 /* Adds `addr` to interface `index` in such a way that the kernel never selects it as a source. */
-int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
+int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Makes `addr` local: by a local route for IPv4, or as an address of interface `index` for IPv6. */
-int rtnl_local(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
+int rtnl_set_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Routes packets for `addr` out of interface `index`, with `own` as the source. */
-int rtnl_route_dev(struct rtnl *r, bool add, const struct ipaddr *addr, int index, const struct ipaddr *own);
-int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6]);
+int rtnl_set_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
+			  const struct ipaddr *own);
+int rtnl_set_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6]);
 /* Adds `mac` to the interface's address filter, or removes it. */
-int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
+int rtnl_set_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
 
 /* Sets promiscuous mode. This flag is not reference counted, so the caller must track whether it set it. */
-int rtnl_promisc(struct rtnl *r, bool on, int index);
+int rtnl_set_promiscuous(struct rtnl *r, bool on, int index);
 
 /* Returns false if the kernel would not deliver such a packet that arrives on interface `index`. */
 bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct ipaddr *to, int index);
@@ -78,14 +79,14 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index);
  * Removes the RTNL_PROTO addresses, routes and neighbour entries for whose address `keep` returns
  * false, or all of them if `keep` is NULL. Returns their number or -errno.
  */
-int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg);
+int rtnl_purge_own_objects(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg);
 /* Removes the address from all interfaces on which netd has added it. */
 int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr);
 
 struct nlmsghdr;
 typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);
 /* Send an arbitrary request or dump; see nl_talk() and nl_dump() in lib/kernel/net/nl.h. */
-int rtnl_talk(struct rtnl *r, struct nlmsghdr *nlh, rtnl_fn *cb, void *arg);
+int rtnl_send_and_receive(struct rtnl *r, struct nlmsghdr *nlh, rtnl_fn *cb, void *arg);
 int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), rtnl_fn *cb, void *arg);
 
 /* What rtnl_watch_read() reports. */

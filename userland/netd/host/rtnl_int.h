@@ -17,9 +17,9 @@ struct rtnl {
  * Starts a message in `buf`, which must also have space for the attributes. Send it with nl_talk() or
  * nl_dump().
  */
-struct nlmsghdr *rtnl_request(char *buf, uint16_t type, uint16_t flags);
+struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags);
 /* Sends an add or delete request. It is not an error if the object is already in the requested state. */
-int rtnl_change(struct rtnl *r, struct nlmsghdr *nlh, bool add);
+int rtnl_send_change(struct rtnl *r, struct nlmsghdr *nlh, bool add);
 /* Parses an RTM_NEWLINK message into a zeroed struct rtnl_link. It is a callback for nl_talk(). */
 int rtnl_link_parse(const struct nlmsghdr *nlh, void *link);
 

@@ -21,7 +21,7 @@ static bool no_ipv6(int af, int err)
 static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = rtnl_request(buf, type, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, type, 0);
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 	int err;
 
@@ -62,8 +62,8 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 		 int index, const struct ipaddr *from)
 {
 	char buf[MNL_NLMSG_HDRLEN + 192];
-	struct nlmsghdr *nlh =
-		rtnl_request(buf, add ? RTM_NEWROUTE : RTM_DELROUTE, add ? NLM_F_CREATE | NLM_F_REPLACE : 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWROUTE : RTM_DELROUTE,
+						add ? NLM_F_CREATE | NLM_F_REPLACE : 0);
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 
 	rtm->rtm_family = ipaddr_af(addr);
@@ -78,7 +78,7 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 		mnl_attr_put_u32(nlh, RTA_OIF, index);
 	if (from)
 		rtnl_put_addr(nlh, RTA_PREFSRC, from);
-	return rtnl_change(r, nlh, add);
+	return rtnl_send_change(r, nlh, add);
 }
 
 /*
@@ -86,13 +86,13 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
  * it, and no prefix route is created. An IPv4 address has host scope instead. The kernel lists it first, so
  * it needs a label, or SIOCGIFADDR would return it as the interface's address.
  */
-int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	static const uint32_t flags = IFA_F_NODAD | IFA_F_NOPREFIXROUTE;
 	static const struct ifa_cacheinfo life = {.ifa_prefered = 0, .ifa_valid = UINT32_MAX};
 	char buf[MNL_NLMSG_HDRLEN + 192];
 	struct nlmsghdr *nlh =
-		rtnl_request(buf, add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
+		rtnl_new_request(buf, add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
 	struct ifaddrmsg *ifa = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifa));
 
 	ifa->ifa_family = ipaddr_af(addr);
@@ -100,7 +100,7 @@ int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 	ifa->ifa_index = index;
 	rtnl_put_addr(nlh, IFA_LOCAL, addr);
 	if (!add)
-		return rtnl_change(r, nlh, add);
+		return rtnl_send_change(r, nlh, add);
 	mnl_attr_put_u8(nlh, IFA_PROTO, RTNL_PROTO);
 	if (addr->family == DIP_INET6) {
 		mnl_attr_put_u32(nlh, IFA_FLAGS, flags);
@@ -109,17 +109,18 @@ int rtnl_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 		ifa->ifa_scope = RT_SCOPE_HOST;
 		mnl_attr_put_strz(nlh, IFA_LABEL, DIP_ADDRESS_LABEL);
 	}
-	return rtnl_change(r, nlh, add);
+	return rtnl_send_change(r, nlh, add);
 }
 
-int rtnl_local(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_set_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	if (addr->family == DIP_INET6)
-		return rtnl_address(r, add, addr, index);
+		return rtnl_set_address(r, add, addr, index);
 	return route(r, add, addr, RTN_LOCAL, RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
 }
 
-int rtnl_route_dev(struct rtnl *r, bool add, const struct ipaddr *addr, int index, const struct ipaddr *own)
+int rtnl_set_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
+			  const struct ipaddr *own)
 {
 	/*
 	 * IPv4 selects the interface's address automatically, but IPv6 would use the VIP itself as the
@@ -140,7 +141,7 @@ static int route_get_cb(const struct nlmsghdr *nlh, void *arg)
 int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETROUTE, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETROUTE, 0);
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 
 	rtm->rtm_family = ipaddr_af(addr);
@@ -159,7 +160,7 @@ static int route_type_cb(const struct nlmsghdr *nlh, void *type)
 bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct ipaddr *to, int index)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETROUTE, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETROUTE, 0);
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 	int type = RTN_UNSPEC;
 
@@ -172,11 +173,11 @@ bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct
 }
 
 /* ---- neighbour entries and filters ---- */
-int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6])
+int rtnl_set_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
-	struct nlmsghdr *nlh =
-		rtnl_request(buf, add ? RTM_NEWNEIGH : RTM_DELNEIGH, add ? NLM_F_CREATE | NLM_F_REPLACE : 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWNEIGH : RTM_DELNEIGH,
+						add ? NLM_F_CREATE | NLM_F_REPLACE : 0);
 	struct ndmsg *ndm = mnl_nlmsg_put_extra_header(nlh, sizeof(*ndm));
 
 	ndm->ndm_family = ipaddr_af(addr);
@@ -187,14 +188,14 @@ int rtnl_neigh(struct rtnl *r, bool add, int index, const struct ipaddr *addr, c
 		mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
 		mnl_attr_put_u8(nlh, NDA_PROTOCOL, RTNL_PROTO);
 	}
-	return rtnl_change(r, nlh, add);
+	return rtnl_send_change(r, nlh, add);
 }
 
-int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
+int rtnl_set_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
 	struct nlmsghdr *nlh =
-		rtnl_request(buf, add ? RTM_NEWNEIGH : RTM_DELNEIGH, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
+		rtnl_new_request(buf, add ? RTM_NEWNEIGH : RTM_DELNEIGH, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
 	struct ndmsg *ndm = mnl_nlmsg_put_extra_header(nlh, sizeof(*ndm));
 
 	ndm->ndm_family = PF_BRIDGE;
@@ -202,7 +203,7 @@ int rtnl_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 	ndm->ndm_state = NUD_PERMANENT | NUD_NOARP;
 	ndm->ndm_flags = NTF_SELF;
 	mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
-	return rtnl_change(r, nlh, add);
+	return rtnl_send_change(r, nlh, add);
 }
 
 /* ---- removing leftovers ---- */
@@ -308,13 +309,13 @@ static int remove_object(struct rtnl *r, const struct found *f)
 {
 	switch (f->kind) {
 	case ADDRESS:
-		return rtnl_address(r, false, &f->addr, f->index);
+		return rtnl_set_address(r, false, &f->addr, f->index);
 	case LOCAL:
-		return rtnl_local(r, false, &f->addr, f->index);
+		return rtnl_set_local_route(r, false, &f->addr, f->index);
 	case ROUTE:
-		return rtnl_route_dev(r, false, &f->addr, 0, NULL);
+		return rtnl_set_device_route(r, false, &f->addr, 0, NULL);
 	case NEIGH:
-		return rtnl_neigh(r, false, f->index, &f->addr, NULL);
+		return rtnl_set_neighbour(r, false, f->index, &f->addr, NULL);
 	}
 	return -EINVAL;
 }
@@ -334,7 +335,7 @@ int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr)
 	return err;
 }
 
-int rtnl_purge(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg)
+int rtnl_purge_own_objects(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg)
 {
 	struct purge p = {.keep = keep, .arg = arg};
 	int err = gather(r, AF_INET, &p);

@@ -286,7 +286,7 @@ static int send_route(struct rtnl *r, struct nlmsghdr *nlh, bool add)
 
 	nlh->nlmsg_type = add ? RTM_NEWROUTE : RTM_DELROUTE;
 	nlh->nlmsg_flags = add ? NLM_F_CREATE | NLM_F_REPLACE : 0;
-	err = rtnl_talk(r, nlh, NULL, NULL);
+	err = rtnl_send_and_receive(r, nlh, NULL, NULL);
 	return !add && err == -ESRCH ? 0 : err;
 }
 
@@ -336,7 +336,7 @@ static int rule(struct rtnl *r, bool add, int af, uint32_t mark)
 	mnl_attr_put_u32(nlh, FRA_FWMASK, ~0u);
 	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTNL_PROTO);
-	err = rtnl_talk(r, nlh, NULL, NULL);
+	err = rtnl_send_and_receive(r, nlh, NULL, NULL);
 	if (err == -EEXIST || err == -ENOENT || (!add && no_ipv6(af, err)))
 		return 0;
 	return err ?: 1;

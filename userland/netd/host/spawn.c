@@ -44,7 +44,7 @@ static void on_exited(uv_process_t *process, int64_t status, int sig)
 
 	snprintf(failure, sizeof(failure), sig ? "was killed by signal %d" : "exited with status %d",
 		 sig ?: (int)status);
-	later_cancel(&c->limit);
+	deferred_call_cancel(&c->limit);
 	uv_close((uv_handle_t *)process, on_closed);
 	finish(c, sig ? -1 : (int)status, status || sig ? failure : NULL);
 }
@@ -112,7 +112,7 @@ int spawn(uv_loop_t *loop, const struct spawn *s, struct child **out)
 	uv_unref((uv_handle_t *)&c->process);
 	uv_update_time(loop);
 	if (s->limit_ms)
-		c->limit = later_call(loop, s->limit_ms, on_limit, c);
+		c->limit = deferred_call_schedule(loop, s->limit_ms, on_limit, c);
 	if (out)
 		*out = c;
 	return 0;

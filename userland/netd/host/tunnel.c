@@ -13,7 +13,7 @@
 static int add(struct rtnl *r)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
 	struct ifinfomsg *ifi = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifi));
 	struct nlattr *info, *data;
 
@@ -28,7 +28,7 @@ static int add(struct rtnl *r)
 	mnl_attr_put_u8(nlh, IFLA_VXLAN_LEARNING, 0);
 	mnl_attr_nest_end(nlh, data);
 	mnl_attr_nest_end(nlh, info);
-	return rtnl_change(r, nlh, true);
+	return rtnl_send_change(r, nlh, true);
 }
 
 int tunnel_make(struct rtnl *r)
@@ -46,7 +46,7 @@ int tunnel_make(struct rtnl *r)
 int tunnel_peer(struct rtnl *r, int index, const uint8_t mac[6], uint32_t ipv4)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE);
 	struct ndmsg *ndm = mnl_nlmsg_put_extra_header(nlh, sizeof(*ndm));
 
 	ndm->ndm_family = PF_BRIDGE;
@@ -55,7 +55,7 @@ int tunnel_peer(struct rtnl *r, int index, const uint8_t mac[6], uint32_t ipv4)
 	ndm->ndm_flags = NTF_SELF;
 	mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
 	mnl_attr_put_u32(nlh, NDA_DST, ipv4);
-	return rtnl_change(r, nlh, true);
+	return rtnl_send_change(r, nlh, true);
 }
 
 int tunnel_remove(struct rtnl *r)

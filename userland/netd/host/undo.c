@@ -86,7 +86,7 @@ int undo_promisc(struct rtnl *r, const struct rtnl_link *link)
 {
 	int err = link->promisc ? 0 : record_change(PROMISC, link->index);
 
-	return err || link->promisc ? err : rtnl_promisc(r, true, link->index);
+	return err || link->promisc ? err : rtnl_set_promiscuous(r, true, link->index);
 }
 
 static int ethtool_flags(const char *ifname, struct ethtool_value *flags)
@@ -124,7 +124,7 @@ void undo_link(struct rtnl *r, int index)
 	if (lro)
 		set_lro(&link, true);
 	if (promisc)
-		rtnl_promisc(r, false, index);
+		rtnl_set_promiscuous(r, false, index);
 	if (accept_local) {
 		_close_ int fd = accept_local_open(link.name);
 

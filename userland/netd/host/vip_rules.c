@@ -157,7 +157,7 @@ static int on_rule6(const struct nlmsghdr *nlh, void *arg)
 static int read_layout(struct rtnl *r, int af, struct layout *l)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = rtnl_request(buf, RTM_GETRULE, 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETRULE, 0);
 	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
 	int err;
 
@@ -274,7 +274,7 @@ static int plan(const struct layout *is, int af, const struct vip_rule *vips, si
 static int change_rule(struct rtnl *r, bool add, int af, const struct rule *rule)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = rtnl_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE : 0);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE : 0);
 	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
 
 	*frh = (struct fib_rule_hdr){
@@ -288,7 +288,7 @@ static int change_rule(struct rtnl *r, bool add, int af, const struct rule *rule
 		mnl_attr_put_strz(nlh, FRA_IIFNAME, rule->iif);
 	if (rule->mark)
 		mnl_attr_put_u32(nlh, FRA_FWMARK, rule->mark);
-	return rtnl_change(r, nlh, add);
+	return rtnl_send_change(r, nlh, add);
 }
 
 static int add_all(struct rtnl *r, int af, const struct rules *l)

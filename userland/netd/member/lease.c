@@ -19,7 +19,7 @@ void lease_holder_init(struct lease_holder *h, uint64_t incarnation)
  * If the lease time was raised, the current lease still expires at its original time, so use the shorter of
  * the two.
  */
-bool lease_holder_due(const struct lease_holder *h, uint64_t now_ns, uint32_t lease_ms)
+bool lease_holder_renewal_is_due(const struct lease_holder *h, uint64_t now_ns, uint32_t lease_ms)
 {
 	if (h->lease_ms && h->lease_ms < lease_ms)
 		lease_ms = h->lease_ms;
@@ -33,7 +33,7 @@ struct lease_renew lease_holder_renew(struct lease_holder *h, uint64_t now_ns)
 }
 
 /* A grant never shortens the current lease. */
-bool lease_holder_granted(struct lease_holder *h, const struct lease_grant *g)
+bool lease_holder_handle_grant(struct lease_holder *h, const struct lease_grant *g)
 {
 	uint64_t expiry = g->sent_ns + g->lease_ms * MS;
 
@@ -47,14 +47,14 @@ bool lease_holder_granted(struct lease_holder *h, const struct lease_grant *g)
 	return true;
 }
 
-bool lease_holder_valid(const struct lease_holder *h, uint64_t now_ns)
+bool lease_holder_is_valid(const struct lease_holder *h, uint64_t now_ns)
 {
 	return now_ns < h->expiry_ns;
 }
 
 /* ---- grantor ---- */
 
-void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns)
+void lease_grantor_on_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns)
 {
 	uint64_t round = k->round;
 
@@ -65,7 +65,7 @@ void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_
 	k->tick_ns = now_ns;
 }
 
-void lease_grantor_resigned(struct lease_grantor *k)
+void lease_grantor_on_resigned(struct lease_grantor *k)
 {
 	k->leading = false;
 	k->round_begun_ns = 0;
@@ -129,8 +129,8 @@ bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, 
 	return true;
 }
 
-bool lease_grantor_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
-			 uint64_t now_ns)
+bool lease_grantor_start_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
+			       uint64_t now_ns)
 {
 	if (!k->leading || !n || n > LEASE_VOTERS_MAX || !k->waiting)
 		return false;
@@ -144,7 +144,7 @@ bool lease_grantor_round(struct lease_grantor *k, const uint32_t *voters, size_t
 	return true;
 }
 
-bool lease_grantor_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
+bool lease_grantor_handle_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
 {
 	size_t acks = 0;
 
@@ -225,8 +225,8 @@ void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *inf
 		n->basis_ns = since_ns;
 }
 
-bool lease_grantor_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			   uint64_t now_ns)
+bool lease_grantor_node_is_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+				   uint64_t now_ns)
 {
 	if (!k->leading || info->state != NODE_UP)
 		return false;
@@ -240,8 +240,8 @@ void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info
 	n->doomed = n->incarnation == info->incarnation;
 }
 
-uint32_t lease_grantor_wanted(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			      uint64_t now_ns)
+uint32_t lease_grantor_wanted_ms(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+				 uint64_t now_ns)
 {
 	struct lease_node *n;
 

@@ -71,11 +71,11 @@ struct lease_holder {
 
 void lease_holder_init(struct lease_holder *h, uint64_t incarnation);
 /* Returns true if it is time to send a renewal. */
-bool lease_holder_due(const struct lease_holder *h, uint64_t now_ns, uint32_t lease_ms);
+bool lease_holder_renewal_is_due(const struct lease_holder *h, uint64_t now_ns, uint32_t lease_ms);
 struct lease_renew lease_holder_renew(struct lease_holder *h, uint64_t now_ns);
 /* Returns true if the grant extended the lease. */
-bool lease_holder_granted(struct lease_holder *h, const struct lease_grant *g);
-bool lease_holder_valid(const struct lease_holder *h, uint64_t now_ns);
+bool lease_holder_handle_grant(struct lease_holder *h, const struct lease_grant *g);
+bool lease_holder_is_valid(const struct lease_holder *h, uint64_t now_ns);
 
 /* ---- grantor ---- */
 
@@ -104,9 +104,9 @@ struct lease_grantor {
 	struct lease_node node[NODES_MAX + 1];
 };
 
-void lease_grantor_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns);
-void lease_grantor_resigned(struct lease_grantor *k);
-/* Call on every tick, before lease_grantor_overdue(). */
+void lease_grantor_on_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns);
+void lease_grantor_on_resigned(struct lease_grantor *k);
+/* Call on every tick, before lease_grantor_node_is_overdue(). */
 void lease_grantor_tick(struct lease_grantor *k, uint64_t now_ns);
 
 /*
@@ -119,14 +119,14 @@ bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, 
 /*
  * Start a confirmation round if a renewal is pending and no round is in progress, or the current round has
  * timed out. On true, the caller sends `k->round` to the other voters and passes its own vote to
- * lease_grantor_ack().
+ * lease_grantor_handle_ack().
  */
-bool lease_grantor_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
-			 uint64_t now_ns);
+bool lease_grantor_start_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
+			       uint64_t now_ns);
 /* Returns true when a majority has confirmed the round. The caller then collects the grants. */
-bool lease_grantor_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term);
+bool lease_grantor_handle_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term);
 /*
- * Call after lease_grantor_ack() returned true. If the node has a confirmed renewal, consumes it, fills
+ * Call after lease_grantor_handle_ack() returned true. If the node has a confirmed renewal, consumes it, fills
  * `out` and returns true.
  */
 bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
@@ -139,8 +139,8 @@ bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, 
 void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *info, uint64_t since_ns,
 			    uint32_t lease_ms, uint64_t now_ns);
 /* Returns true if every lease of this incarnation has certainly expired. */
-bool lease_grantor_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			   uint64_t now_ns);
+bool lease_grantor_node_is_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+				   uint64_t now_ns);
 /*
  * Grant no more leases to this incarnation in this term. Used once the leader has decided to remove the
  * node or declare it dead, while it waits for the lease to expire or the entry to commit.
@@ -150,8 +150,8 @@ void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info
  * Returns the lease_ms that the node's table entry should have, to start or end an extended lease. Equals
  * info->lease_ms if no change is needed.
  */
-uint32_t lease_grantor_wanted(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			      uint64_t now_ns);
+uint32_t lease_grantor_wanted_ms(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+				 uint64_t now_ns);
 /*
  * Returns 1 if the node requested an extended lease because its netd is stopping, 0 if not, and -1 if the
  * node has not renewed in this term.

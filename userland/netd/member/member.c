@@ -19,18 +19,18 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	struct member *m = arg;
 
 	if (is->flags & ~was->flags & NODE_AWAY) {
-		member_stop_away(m);
+		member_on_peer_shutdown(m);
 		if (is->number == m->self)
 			member_lease_renew(m); /* the extended lease can be granted now */
 	}
 	if (was->state == is->state && was->incarnation == is->incarnation)
 		return;
 	/* Until this node has caught up, these are old entries being replayed. */
-	log_line(member_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
+	log_line(member_is_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
 		 nodes_state_name(is->state),
 		 is->state == NODE_UP && was->state == NODE_UP ? " (again)" : "");
 	if (is->state == NODE_DEAD && is->number != m->self)
-		member_drop(m, is->number);
+		member_drop_peer(m, is->number);
 }
 
 static void nodes_insert(void *arg, const struct kddm_object *obj)
@@ -38,7 +38,7 @@ static void nodes_insert(void *arg, const struct kddm_object *obj)
 	const struct node_info *info = obj->value;
 	struct member *m = arg;
 
-	log_line(member_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joined as node number %u", info->name,
+	log_line(member_is_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joined as node number %u", info->name,
 		 info->number);
 }
 
@@ -65,7 +65,7 @@ int member_new(const struct member_params *p, struct member **out)
 	r = member_link_new(m);
 	if (r < 0)
 		return r;
-	kddm_link(m->nodes, &nodes_linker, m);
+	kddm_add_observer(m->nodes, &nodes_linker, m);
 	member_level_new(m);
 	member_raft_new(m);
 	member_generation_new(m);
@@ -73,7 +73,7 @@ int member_new(const struct member_params *p, struct member **out)
 	if (r < 0)
 		return r;
 	member_self_new(m);
-	member_lead_new(m);
+	member_leader_new(m);
 	member_succession_new(m);
 	member_voters_new(m);
 	member_suspect_new(m);
@@ -82,7 +82,7 @@ int member_new(const struct member_params *p, struct member **out)
 	member_recover_new(m);
 	member_disk_new(m);
 	member_known_new(m);
-	member_rotate_new(m);
+	member_key_rotation_new(m);
 	member_drain_new(m);
 	member_stop_new(m);
 	member_loop_new(m);
@@ -119,12 +119,12 @@ void member_free(struct member *m)
 	free(m);
 }
 
-struct kddm *member_kddm(struct member *m)
+struct kddm *member_get_tables(struct member *m)
 {
 	return m->kddm;
 }
 
-struct peers *member_peers(struct member *m)
+struct peers *member_get_peers(struct member *m)
 {
 	return m->peers;
 }

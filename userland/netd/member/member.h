@@ -89,8 +89,8 @@ int member_new(const struct member_params *p, struct member **out);
 /* Returns the time (CLOCK_MONOTONIC) since which Raft log writes have been failing, or 0 if they work. */
 uint64_t member_log_failed_ms(const struct member *m);
 void member_free(struct member *m); /* after member_stop() */
-struct kddm *member_kddm(struct member *m);
-struct peers *member_peers(struct member *m);
+struct kddm *member_get_tables(struct member *m);
+struct peers *member_get_peers(struct member *m);
 
 /* Error report of a failed call: a one-line message and the remedy. */
 struct member_error {
@@ -122,8 +122,8 @@ struct member_machine {
  * Create a cluster that consists of this node. `nodes_min` is 0 or the number of nodes that must be up for
  * `status` to report the cluster as healthy.
  */
-void member_init(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
-		 member_done_fn *done, void *arg);
+void member_create_cluster(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
+			   member_done_fn *done, void *arg);
 /*
  * Join the cluster of the node at `peer` ("IP[:PORT]"). `secret` is the content of a token file or key
  * file. On success the node has caught up and holds a lease.
@@ -148,12 +148,12 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
  * Create a token for `netctl join`: one line without a newline. Returns 0, -ENOTCONN, or -ENOTSUP in an
  * insecure cluster.
  */
-int member_token(struct member *m, unsigned int ttl_s, char *out, size_t size);
+int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t size);
 /*
  * Returns true if `text`, the content of a key or token file, belongs to this cluster. A key must be the
  * current or the previous key. A token must derive from the current key, but may have expired.
  */
-bool member_secret_ours(struct member *m, const char *text);
+bool member_secret_is_ours(struct member *m, const char *text);
 
 /*
  * Rotate the cluster key. The old key stays valid for `overlap_s` seconds so that offline nodes can return;
@@ -183,25 +183,25 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 enum member_status member_status(const struct member *m);
 const char *member_status_name(enum member_status s);
-uint32_t member_self(const struct member *m);	      /* 0 when idle */
-const char *member_self_name(const struct member *m); /* "" when idle */
+uint32_t member_own_number(const struct member *m);  /* 0 when idle */
+const char *member_own_name(const struct member *m); /* "" when idle */
 /* Returns the name of a current or former node, "-" for 0, or "?" if unknown. */
-const char *member_name(const struct member *m, uint32_t node);
+const char *member_node_name(const struct member *m, uint32_t node);
 /* Returns the number of the named node, or 0 if there is no such node. */
-uint32_t member_find(const struct member *m, const char *name);
-bool member_alive(const struct member *m, uint32_t node); /* up, not declared dead */
+uint32_t member_find_node(const struct member *m, const char *name);
+bool member_node_is_alive(const struct member *m, uint32_t node); /* up, not declared dead */
 bool member_is_leader(const struct member *m);
 /* Returns false if this node has a reason to believe that its tables lack changes. */
 bool member_is_current(struct member *m);
 /* Returns true on a leader with which the node has not yet renewed its lease, as after a power cut. */
 bool member_is_unheard(const struct member *m, uint32_t node);
-uint64_t member_lease_expiry_ns(const struct member *m);    /* CLOCK_MONOTONIC; 0: no lease */
-bool member_witness(const struct member *m, uint32_t node); /* a witness only votes */
+uint64_t member_lease_expiry_ns(const struct member *m);	    /* CLOCK_MONOTONIC; 0: no lease */
+bool member_node_is_witness(const struct member *m, uint32_t node); /* a witness only votes */
 /*
  * Request a lease of `ms` with each renewal while netd keeps running. 0 returns to the cluster's lease
  * time.
  */
-void member_lease_longer(struct member *m, unsigned int ms);
+void member_extend_lease(struct member *m, unsigned int ms);
 /*
  * Returns true if this node is the leader and another node could take over. In that case, also starts or
  * retries a leadership transfer.
@@ -223,7 +223,7 @@ struct member_node {
 	bool idle;		/* up and not a witness, but its data path has not become ready in time */
 };
 /* Call `fn` for every node that has not left, in order of node number. */
-void member_each(struct member *m, void (*fn)(void *arg, const struct member_node *node), void *arg);
+void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct member_node *node), void *arg);
 
 struct member_cluster {
 	char id[33]; /* hex, "" when idle */
@@ -241,7 +241,7 @@ struct member_cluster {
 	const char *failure; /* log, disk, address, split-brain or cloned-node error, or NULL */
 	const char *failure_remedy;
 };
-void member_cluster(struct member *m, struct member_cluster *out);
+void member_describe_cluster(struct member *m, struct member_cluster *out);
 
 /* ---- replicated settings: the `conf` table ---- */
 /* Keys and values are strings. member_setting() enumerates the settings that administrators may change. */
@@ -255,10 +255,11 @@ struct member_setting {
 const struct member_setting *member_setting(size_t i); /* NULL past the last setting */
 /* Returns the value of the setting, or its default if it is not set. A word gives its index. */
 unsigned int member_setting_uint(struct member *m, const char *key);
-const char *member_conf(struct member *m, const char *key, char *buf, size_t size);
+const char *member_get_setting(struct member *m, const char *key, char *buf, size_t size);
 unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent);
 /* Returns NULL if the value is valid for the setting, else a description of the error. */
 const char *member_setting_check(const char *key, const char *value);
-void member_conf_set(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg);
+void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done,
+			void *arg);
 
 #endif

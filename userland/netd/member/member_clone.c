@@ -65,7 +65,7 @@ int member_clone_new(struct member *m)
 	return getrandom(&t->instance, sizeof(t->instance), 0) == sizeof(t->instance) ? 0 : -EIO;
 }
 
-void member_clone_left(struct member *m)
+void member_clone_on_left(struct member *m)
 {
 	m->twins->second = SECOND_NOT;
 	m->twins->seen_ms = 0;
@@ -79,7 +79,7 @@ void member_clone_pack(const struct member *m, json_t *obj)
 	json_object_set_new(obj, "instance", json_string(text));
 }
 
-void member_clone_answer(const struct member *m, struct secure_conn *c)
+void member_answer_clone_check(const struct member *m, struct secure_conn *c)
 {
 	json_t *reply = json_object();
 
@@ -124,7 +124,7 @@ void member_clone_forget(struct member *m)
 
 static void end_connections(struct member *m, const struct node_info *info)
 {
-	peers_drop(m->peers, info->number);
+	peers_drop_link(m->peers, info->number);
 	member_raft_drop(m, info->raft_id);
 }
 
@@ -179,7 +179,7 @@ static void probe_address(struct twin *t, const struct node_info *info, struct s
 	if (t->dialing)
 		return;
 	t->candidate = instance;
-	snprintf(t->from, sizeof(t->from), "%s", secure_peer(c));
+	snprintf(t->from, sizeof(t->from), "%s", secure_peer_address(c));
 	how.hello = member_make_hello(t->m, "generation");
 	t->dialing = secure_connect(t->m->secure, &how);
 	json_decref(how.hello);
@@ -190,7 +190,7 @@ static void probe_address(struct twin *t, const struct node_info *info, struct s
 /* Returns true if the connection comes from the node's registered IP address. Works for TCP only. */
 static bool is_from_node_address(const struct node_info *info, struct secure_conn *c)
 {
-	const char *end = strrchr(info->address, ':'), *peer = secure_peer(c);
+	const char *end = strrchr(info->address, ':'), *peer = secure_peer_address(c);
 	size_t len = end ? (size_t)(end - info->address) : 0;
 
 	return len && !strncmp(info->address, peer, len) && (peer[len] == ':' || !peer[len]);
@@ -198,9 +198,10 @@ static bool is_from_node_address(const struct node_info *info, struct secure_con
 
 static void refuse(struct member *m, struct secure_conn *c, const char *name, const char *address)
 {
-	report_clone(m, name, address, secure_peer(c));
-	secure_answer(c, json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code",
-				   1, "remedy", COPY_REMEDY, "twin", address, "from", secure_peer(c)));
+	report_clone(m, name, address, secure_peer_address(c));
+	secure_answer(c,
+		      json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code", 1,
+				"remedy", COPY_REMEDY, "twin", address, "from", secure_peer_address(c)));
 }
 
 static bool has_reappeared(const struct twin *t, uint64_t instance)
@@ -219,7 +220,7 @@ static bool is_first_stream(const struct twin *t, json_t *hello)
 	return !t->instance && purpose && strcmp(purpose, "stream") == 0;
 }
 
-bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello)
+bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hello)
 {
 	uint64_t raft_id = member_hex_field(hello, "raft_id"), instance = member_hex_field(hello, "instance");
 	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
@@ -242,7 +243,7 @@ bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello
 				      instance); /* check whether the accepted instance still runs */
 		return true;
 	}
-	connected = peers_linked(m->peers, info->number) || member_raft_linked(m, raft_id);
+	connected = peers_is_linked(m->peers, info->number) || member_raft_has_inbound_link(m, raft_id);
 	if (!connected || is_from_node_address(info, c) || is_first_stream(t, hello)) {
 		accept_instance(t, instance);
 		if (!is_from_node_address(info, c))
@@ -257,13 +258,13 @@ bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello
 
 /* ---- this machine is the clone ---- */
 
-void member_clone_refused(struct member *m, json_t *reply)
+void member_clone_on_refused(struct member *m, json_t *reply)
 {
 	const char *other = field_string(reply, "twin");
 	const char *from = field_string(reply, "from");
 
-	if (!other || !member_runs(m) || member_stops(m) || m->twins->second == SECOND_TOLD ||
-	    member_leased(m))
+	if (!other || !member_is_running(m) || member_is_stopping(m) || m->twins->second == SECOND_TOLD ||
+	    member_holds_lease(m))
 		return; /* a machine that holds a lease is the accepted instance */
 	snprintf(m->twins->failure, sizeof(m->twins->failure),
 		 "another machine runs as %s: it answers at %s, and this machine connected from %s",
@@ -273,7 +274,7 @@ void member_clone_refused(struct member *m, json_t *reply)
 
 void member_clone_tick(struct member *m)
 {
-	if (m->twins->second != SECOND_TOLD || !member_runs(m) || member_stops(m))
+	if (m->twins->second != SECOND_TOLD || !member_is_running(m) || member_is_stopping(m))
 		return;
 	m->twins->second = SECOND_ENDED;
 	log_err("%s; " SECOND_REMEDY, m->twins->failure);
@@ -281,7 +282,7 @@ void member_clone_tick(struct member *m)
 	member_halt(m, NULL);
 }
 
-const char *member_clone_failure(const struct member *m, const char **remedy)
+const char *member_clone_describe_failure(const struct member *m, const char **remedy)
 {
 	if (m->twins->second == SECOND_ENDED) {
 		*remedy = SECOND_REMEDY;

@@ -29,7 +29,7 @@ static const struct kddm_type conf_type = {
 
 /* ---- settings ---- */
 
-const char *member_conf(struct member *m, const char *key, char *buf, size_t size)
+const char *member_get_setting(struct member *m, const char *key, char *buf, size_t size)
 {
 	const struct kddm_object *obj = kddm_find(m->conf, key, strlen(key));
 
@@ -45,7 +45,7 @@ unsigned int member_conf_uint(struct member *m, const char *key, unsigned int ab
 	char text[32], *end;
 	unsigned long n;
 
-	if (!member_conf(m, key, text, sizeof(text)))
+	if (!member_get_setting(m, key, text, sizeof(text)))
 		return absent;
 	n = strtoul(text, &end, 10);
 	return end == text || *end ? absent : (unsigned int)n;
@@ -127,7 +127,7 @@ unsigned int member_setting_uint(struct member *m, const char *key)
 	int index;
 
 	assert(s);
-	if (s->words && (index = word_index(s, member_conf(m, key, word, sizeof(word)))) >= 0)
+	if (s->words && (index = word_index(s, member_get_setting(m, key, word, sizeof(word)))) >= 0)
 		return (unsigned int)index;
 	if (s->words)
 		return (unsigned int)s->fallback;
@@ -215,14 +215,14 @@ void member_conf_new(struct member *m)
 	kddm_set_register(m->kddm, &conf_type, &m->conf);
 }
 
-void member_lease_settle(struct member *m)
+void member_drop_old_lease_time(struct member *m)
 {
 	struct member_former_lease *f = m->former_lease;
 	uint32_t held = member_conf_uint(m, HELD, 0);
 	uint64_t now = member_now_ms();
 	struct kddm_batch *b;
 
-	if (!held || held != f->ms || f->since_ms < member_lead_since_ms(m)) {
+	if (!held || held != f->ms || f->since_ms < member_leader_since_ms(m)) {
 		f->ms = held;
 		f->since_ms = now;
 		return;
@@ -251,7 +251,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	struct conf_change *c = arg;
 	char value[CONF_VALUE_SIZE];
 
-	if (member_conf(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
+	if (member_get_setting(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
 		return KDDM_NO_CHANGE;
 	return strcmp(c->key, "lease_ms") ? put_conf(c->m, b, c->key, c->value)
 					  : put_lease(c->m, b, c->value);
@@ -269,7 +269,7 @@ static void change_done(void *arg, int status, uint64_t index)
 	free(c);
 }
 
-void member_conf_set(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
+void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
 {
 	static const struct kddm_write write = {.fill = change_fill, .done = change_done, .limit_ms = SET_MS};
 	const char *wrong = member_setting_check(key, value);

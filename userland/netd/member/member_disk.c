@@ -109,7 +109,7 @@ static void clear_trouble(struct member *m, enum member_trouble trouble, const c
 		log_notice("%s", notice);
 }
 
-const char *member_disk_failure(const struct member *m, const char **remedy)
+const char *member_disk_describe_failure(const struct member *m, const char **remedy)
 {
 	*remedy = m->disk->remedy;
 	return m->disk->trouble == TROUBLE_NONE ? NULL : m->disk->failure;
@@ -132,7 +132,7 @@ static void rejoin(struct member *m)
 		r = member_state_save(m);
 	if (!r)
 		r = member_run(m, false);
-	if (r < 0 && member_disk_failed(m, r) < 0)
+	if (r < 0 && member_disk_on_failure(m, r) < 0)
 		log_err("cannot start with an empty Raft log: %s", strerror(-r));
 }
 
@@ -156,11 +156,12 @@ static void request_readmission(struct member *m, uint64_t now)
 	char text[2 * sizeof(struct node_info) + 1];
 	struct node_info info;
 
-	if (m->disk->asking || !member_known(m, 0) || retry_step(&m->disk->ask, ASK_MS, now) != RETRY_TRY)
+	if (m->disk->asking || !member_known_address_at(m, 0) ||
+	    retry_step(&m->disk->ask, ASK_MS, now) != RETRY_TRY)
 		return;
-	c.address = member_known(m, m->disk->next++);
-	member_fill_own(m, &info);
-	member_hex(&info, sizeof(info), text);
+	c.address = member_known_address_at(m, m->disk->next++);
+	member_fill_own_node_info(m, &info);
+	member_encode_hex(&info, sizeof(info), text);
 	c.hello = member_make_hello(m, "join");
 	json_object_set_new(c.hello, "info", json_string(text));
 	m->disk->asking = secure_connect(m->secure, &c);
@@ -169,12 +170,12 @@ static void request_readmission(struct member *m, uint64_t now)
 
 static void rejoin_tick(struct member *m, uint64_t now)
 {
-	if (member_ready(m)) {
+	if (member_is_ready(m)) {
 		m->disk->rejoining = false;
 		member_log_remove_damaged(m);
 		clear_trouble(m, TROUBLE_DAMAGED, NULL);
 		log_notice("readmitted to the cluster with a complete log");
-	} else if (member_runs(m) && !member_own(m)) {
+	} else if (member_is_running(m) && !member_own_node_info(m)) {
 		request_readmission(m, now);
 	}
 }
@@ -222,16 +223,16 @@ static void schedule_retry(struct member *m, int r)
 
 static void on_halted(struct member *m)
 {
-	if (member_stops(m))
+	if (member_is_stopping(m))
 		return;
-	if (m->disk->trouble == TROUBLE_DAMAGED && member_known(m, 0))
+	if (m->disk->trouble == TROUBLE_DAMAGED && member_known_address_at(m, 0))
 		rejoin(m);
 }
 
 static int damaged(struct member *m, const char *why)
 {
 	member_known_load(m);
-	if (member_known(m, 0))
+	if (member_known_address_at(m, 0))
 		set_trouble(
 			m, TROUBLE_DAMAGED,
 			"wait until the other nodes have declared its old incarnation dead; see `netctl "
@@ -271,7 +272,7 @@ static void halt_diverged(struct member *m)
 
 /* ---- startup ---- */
 
-int member_disk_failed(struct member *m, int r)
+int member_disk_on_failure(struct member *m, int r)
 {
 	bool wait = can_wait(r) || r == -EADDRNOTAVAIL;
 
@@ -299,7 +300,7 @@ int member_disk_boot(struct member *m)
 	if (!r)
 		r = member_run(m, false);
 	if (r < 0)
-		return member_disk_failed(m, r);
+		return member_disk_on_failure(m, r);
 	/* If netd was killed while joining, the log is empty or does not list this node yet. */
 	m->disk->rejoining = kddm_raft_role(m->raft, m->id.raft_id) < 0;
 	return 0;
@@ -324,13 +325,13 @@ static bool others_vote(struct member *m)
 static void check_write_stall(struct member *m, uint64_t now)
 {
 	uint64_t done;
-	bool running = member_runs(m) && m->raft, waiting = running && kddm_raft_writes(m->raft, &done);
+	bool running = member_is_running(m) && m->raft, waiting = running && kddm_raft_writes(m->raft, &done);
 
 	/*
 	 * With another leader there may be no pending writes, which does not mean that the disk has space
 	 * again.
 	 */
-	if (running && !waiting && m->disk->trouble == TROUBLE_STALLED && member_disk_full(m))
+	if (running && !waiting && m->disk->trouble == TROUBLE_STALLED && member_disk_is_full(m))
 		return;
 	if (!waiting || done + 1 != m->disk->writes) {
 		m->disk->writes = waiting ? done + 1 : 0;
@@ -342,7 +343,7 @@ static void check_write_stall(struct member *m, uint64_t now)
 		kddm_raft_barrier(m->raft); /* test whether the disk has space again */
 	if (m->disk->trouble != TROUBLE_NONE || now - m->disk->written_ms < STALLED_MS)
 		return;
-	if (!member_disk_full(m) && kddm_raft_refused(m->raft)) {
+	if (!member_disk_is_full(m) && kddm_raft_refused(m->raft)) {
 		set_trouble(m, TROUBLE_STALLED, REMEDY_CHECK_VOTERS,
 			    "the cluster state cannot be changed: most voters have no disk space for the "
 			    "replicated log");
@@ -350,9 +351,9 @@ static void check_write_stall(struct member *m, uint64_t now)
 	}
 	set_trouble(m, TROUBLE_STALLED, "free space in /var/lib/netssi; netd resumes automatically",
 		    "writes to the replicated log have been stalled for %d s%s", STALLED_MS / 1000,
-		    member_disk_full(m) ? ": the disk is full" : "");
+		    member_disk_is_full(m) ? ": the disk is full" : "");
 	if (member_is_leader(m) && others_vote(m))
-		member_hand_over(m);
+		member_hand_over_leadership(m);
 }
 
 /*
@@ -361,9 +362,9 @@ static void check_write_stall(struct member *m, uint64_t now)
  */
 static void check_commit_stall(struct member *m, uint64_t now)
 {
-	uint64_t commit = member_runs(m) && m->raft && member_is_leader(m) ? kddm_raft_commit_index(m->raft)
-									   : 0;
-	bool waiting = commit && commit < kddm_raft_last_index(m->raft) && member_leased(m);
+	uint64_t commit =
+		member_is_running(m) && m->raft && member_is_leader(m) ? kddm_raft_commit_index(m->raft) : 0;
+	bool waiting = commit && commit < kddm_raft_last_index(m->raft) && member_holds_lease(m);
 
 	if (!waiting || commit != m->disk->commit) {
 		m->disk->commit = waiting ? commit : 0;
@@ -425,7 +426,7 @@ void member_disk_new(struct member *m)
 	m->disk = must(calloc(1, sizeof(*m->disk)));
 	m->disk->first_ms = m->params.log_failed_ms;
 	m->disk->failed_ms = member_now_ms();
-	peer_handle(m->peers, "member.forgot", handle_forgot, m);
+	peer_register_handler(m->peers, "member.forgot", handle_forgot, m);
 }
 
 /*
@@ -434,7 +435,7 @@ void member_disk_new(struct member *m)
  */
 static bool check_lost_entries(struct member *m, uint64_t now)
 {
-	uint64_t last = member_runs(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
+	uint64_t last = member_is_running(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
 	char why[120];
 
 	if (!m->disk->forgot || last >= m->disk->forgot || kddm_raft_term(m->raft) != m->disk->forgot_term) {
@@ -462,7 +463,7 @@ static void retry_start(struct member *m)
 		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
 			    "this node cannot participate in the cluster: %s", strerror(-r));
 		member_halt(m, NULL);
-	} else if (member_runs(m)) {
+	} else if (member_is_running(m)) {
 		clear_trouble(m, TROUBLE_WAITS, NULL);
 	}
 }
@@ -489,12 +490,12 @@ static void halt_broken(struct member *m, uint64_t now)
 		member_halt(m, NULL);
 }
 
-void member_disk_left(struct member *m)
+void member_disk_on_left(struct member *m)
 {
 	*m->disk = (struct member_disk){.failed_ms = member_now_ms()};
 }
 
-bool member_disk_rejoins(const struct member *m)
+bool member_disk_must_rejoin(const struct member *m)
 {
 	return m->disk->rejoining;
 }
@@ -504,17 +505,17 @@ void member_disk_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	const char *text;
 
-	if (member_runs(m) && now - m->disk->failed_ms >= STABLE_MS)
+	if (member_is_running(m) && now - m->disk->failed_ms >= STABLE_MS)
 		m->disk->first_ms = 0;
-	if (member_stops(m) || !member_belongs(m) || m->id.diverged[0])
+	if (member_is_stopping(m) || !member_belongs_to_cluster(m) || m->id.diverged[0])
 		return;
-	if (member_runs(m) && m->raft && kddm_raft_diverged(m->raft)) {
+	if (member_is_running(m) && m->raft && kddm_raft_diverged(m->raft)) {
 		halt_diverged(m);
 		return;
 	}
 	if (m->disk->rejoining)
 		rejoin_tick(m, now);
-	if (member_runs(m) && m->raft && kddm_raft_broken(m->raft))
+	if (member_is_running(m) && m->raft && kddm_raft_broken(m->raft))
 		halt_broken(m, now);
 	if (check_lost_entries(m, now))
 		return;
@@ -522,7 +523,7 @@ void member_disk_tick(struct member *m)
 	check_commit_stall(m, now);
 	if (m->disk->trouble == TROUBLE_WAITS && now >= m->disk->next_ms && !m->secure)
 		retry_start(m);
-	text = member_runs(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
+	text = member_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
 		set_trouble(m, TROUBLE_BROKEN,
 			    "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",

@@ -26,17 +26,17 @@ static void format_incarnation(char text[24], const struct node_info *info)
 
 static struct kddm_set *nodes_of(struct member *m)
 {
-	return kddm_set_by_id(member_kddm(m), NODES_TYPE_ID);
+	return kddm_set_by_id(member_get_tables(m), NODES_TYPE_ID);
 }
 
 static bool mark_is(struct member *m, uint32_t node, const char *wanted)
 {
 	char key[32], value[32];
 
-	return member_conf(m, mark_key(key, node), value, sizeof(value)) && !strcmp(value, wanted);
+	return member_get_setting(m, mark_key(key, node), value, sizeof(value)) && !strcmp(value, wanted);
 }
 
-bool member_drained(struct member *m, uint32_t node)
+bool member_node_is_drained(struct member *m, uint32_t node)
 {
 	const struct node_info *info = nodes_get(nodes_of(m), node);
 	char life[24];
@@ -49,18 +49,18 @@ bool member_drained(struct member *m, uint32_t node)
 
 bool member_refuses_apps(struct member *m, uint32_t node)
 {
-	return member_drained(m, node) || member_is_shut_down(m);
+	return member_node_is_drained(m, node) || member_is_shut_down(m);
 }
 
-bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
+bool member_set_drained(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
 {
 	const struct node_info *info = nodes_get(nodes_of(m), node);
 	char key[32], life[24];
 
-	if (!info || mark_is(m, node, ALWAYS) || (until_boot && member_drained(m, node)))
+	if (!info || mark_is(m, node, ALWAYS) || (until_boot && member_node_is_drained(m, node)))
 		return false;
 	format_incarnation(life, info);
-	member_conf_set(m, mark_key(key, node), until_boot ? life : ALWAYS, done, arg);
+	member_set_setting(m, mark_key(key, node), until_boot ? life : ALWAYS, done, arg);
 	return true;
 }
 
@@ -68,7 +68,7 @@ void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, voi
 {
 	char key[32];
 
-	member_conf_set(m, mark_key(key, node), NEVER, done, arg);
+	member_set_setting(m, mark_key(key, node), NEVER, done, arg);
 }
 
 /* ---- drains that outlast a rolling operation ---- */
@@ -82,7 +82,7 @@ static const char *keep_key(char key[32], uint32_t node)
 static uint64_t version_of(struct member *m, const char *key)
 {
 	const struct kddm_object *obj =
-		kddm_find(kddm_set_by_id(member_kddm(m), OBJECT_CONF), key, strlen(key));
+		kddm_find(kddm_set_by_id(member_get_tables(m), OBJECT_CONF), key, strlen(key));
 
 	return obj ? obj->version : 0;
 }
@@ -95,7 +95,7 @@ static const char *kept_mark(struct member *m, uint32_t node, char value[64])
 {
 	char keep[32], mark[32];
 
-	if (!member_conf(m, keep_key(keep, node), value, 64) ||
+	if (!member_get_setting(m, keep_key(keep, node), value, 64) ||
 	    version_of(m, keep) < version_of(m, mark_key(mark, node)))
 		return NEVER;
 	value[strcspn(value, " ")] = '\0';
@@ -112,14 +112,14 @@ void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_
 		format_incarnation(life, info);
 	snprintf(value, sizeof(value), "%s %llu", life,
 		 (unsigned long long)version_of(m, mark_key(key, node)));
-	member_conf_set(m, keep_key(key, node), value, done, arg);
+	member_set_setting(m, keep_key(key, node), value, done, arg);
 }
 
 void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *done, void *arg)
 {
 	char key[32], value[64];
 
-	member_conf_set(m, mark_key(key, node), kept_mark(m, node, value), done, arg);
+	member_set_setting(m, mark_key(key, node), kept_mark(m, node, value), done, arg);
 }
 
 /* ---- nodes that leave ---- */
@@ -141,7 +141,7 @@ static void node_changed(void *arg, const struct kddm_object *old, const struct 
 	char key[32], value[32];
 
 	if (was->state == is->state || (was->state != NODE_LEFT && is->state != NODE_LEFT) ||
-	    !member_is_leader(m) || !member_conf(m, mark_key(key, is->number), value, sizeof(value)) ||
+	    !member_is_leader(m) || !member_get_setting(m, mark_key(key, is->number), value, sizeof(value)) ||
 	    !strcmp(value, NEVER))
 		return;
 	member_drain_end(m, is->number, mark_cleared, m);
@@ -153,5 +153,5 @@ static const struct kddm_linker node_linker = {
 
 void member_drain_new(struct member *m)
 {
-	kddm_link(nodes_of(m), &node_linker, m);
+	kddm_add_observer(nodes_of(m), &node_linker, m);
 }

@@ -11,7 +11,7 @@
 
 #include "member.h"
 
-bool member_drained(struct member *m, uint32_t node);
+bool member_node_is_drained(struct member *m, uint32_t node);
 /* Returns true if the node is drained or the cluster is shut down. */
 bool member_refuses_apps(struct member *m, uint32_t node);
 
@@ -19,7 +19,7 @@ bool member_refuses_apps(struct member *m, uint32_t node);
  * Drain the node; with `until_boot`, only until it reboots. Returns false without calling `done` if the
  * node is already drained for at least that long.
  */
-bool member_drain(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
+bool member_set_drained(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
 void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, void *arg);
 
 /*

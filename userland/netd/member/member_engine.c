@@ -25,17 +25,17 @@ static void engine_transition(struct member *m, enum member_engine_event event)
 	m->parts->engine = (enum member_engine)next;
 }
 
-enum member_engine member_engine(const struct member *m)
+enum member_engine member_engine_state(const struct member *m)
 {
 	return m->parts->engine;
 }
 
-bool member_runs(const struct member *m)
+bool member_is_running(const struct member *m)
 {
 	return m->parts->engine == ENGINE_RUNS;
 }
 
-bool member_belongs(const struct member *m)
+bool member_belongs_to_cluster(const struct member *m)
 {
 	return m->parts->engine != ENGINE_OUT;
 }
@@ -59,15 +59,15 @@ static uint32_t env_leader(void *arg)
 	if (!m->raft)
 		return 0;
 	if (kddm_raft_leads(m->raft))
-		return member_is_leader(m) ? member_named(m) : 0;
-	return member_leader(m) == m->self ? 0 : member_leader(m);
+		return member_is_leader(m) ? member_request_number(m) : 0;
+	return member_get_leader(m) == m->self ? 0 : member_get_leader(m);
 }
 
 static bool env_quorum(void *arg)
 {
 	struct member *m = arg;
 
-	return member_leased(m);
+	return member_holds_lease(m);
 }
 
 static int env_forward(void *arg, uint32_t leader, const void *entry, size_t len)
@@ -135,7 +135,7 @@ static void on_proposed(void *arg)
 {
 	struct member *m = arg;
 
-	kddm_proposed(m->kddm);
+	kddm_on_proposed(m->kddm);
 }
 
 static void on_send(void *arg, const struct raft_message *message)
@@ -225,7 +225,7 @@ int member_run(struct member *m, bool bootstrap)
 				   .insecure = m->insecure,
 				   .identity = member_identity,
 				   .find_key = member_find_key,
-				   .hello = member_hello,
+				   .hello = member_handle_hello,
 				   .arg = m};
 	int r = start_bearer(m);
 
@@ -239,9 +239,9 @@ int member_run(struct member *m, bool bootstrap)
 	}
 	engine_transition(m, ENGINE_START);
 	member_known_load(m);
-	member_rotate_start(m);
+	member_key_rotation_start(m);
 	member_suspect_start(m);
-	member_unname(m);
+	member_clear_request_number(m);
 	m->self = 0;
 	peers_start(m->peers, m->secure);
 	kddm_start(m->kddm);
@@ -250,7 +250,7 @@ int member_run(struct member *m, bool bootstrap)
 	if (!r)
 		r = start_raft(m, bootstrap);
 	if (!r && m->id.recover) {
-		member_recover_began(m);
+		member_on_recovery_begun(m);
 		m->id.recover = false;
 		r = member_state_save(m);
 	}
@@ -285,14 +285,14 @@ void member_halt(struct member *m, void (*halted)(struct member *m))
 	struct kddm_raft *raft = m->raft;
 
 	engine_transition(m, ENGINE_HALT);
-	member_rotate_stop(m);
+	member_key_rotation_stop(m);
 	member_suspect_stop(m);
 	member_clone_forget(m);
 	m->parts->halted = halted;
-	member_lead_resign(m);
+	member_leader_resign(m);
 	member_voters_stop(m);
-	kddm_identify(m->kddm, 0, 0);
-	kddm_reap(m->kddm);
+	kddm_set_identity(m->kddm, 0, 0);
+	kddm_run_done_callbacks(m->kddm);
 	peers_stop(m->peers);
 	member_raft_stop(m);
 	m->raft = NULL;
@@ -315,23 +315,24 @@ static void after_leaving(struct member *m)
 	engine_transition(m, ENGINE_LEFT);
 	m->self = 0;
 	memset(&m->id, 0, sizeof(m->id));
-	member_leave_over(m);
-	member_disk_left(m);
-	member_clone_left(m);
-	kddm_forget(m->kddm);
+	member_leave_finish(m);
+	member_disk_on_left(m);
+	member_clone_on_left(m);
+	kddm_clear_all_sets(m->kddm);
 	member_update_status(m);
-	log_notice("%s; netd is idle", member_job_undone(m) ? "the failed init or join was rolled back"
-							    : "this machine has left the cluster");
-	member_job_left(m);
+	log_notice("%s; netd is idle", member_job_is_rolling_back(m)
+					       ? "the failed init or join was rolled back"
+					       : "this machine has left the cluster");
+	member_job_on_left(m);
 }
 
 void member_leave_now(struct member *m)
 {
-	if (member_stops(m))
+	if (member_is_stopping(m))
 		return;
-	if (member_engine(m) == ENGINE_STOPPED) {
+	if (member_engine_state(m) == ENGINE_STOPPED) {
 		after_leaving(m); /* the engine was not running */
-	} else if (member_runs(m)) {
+	} else if (member_is_running(m)) {
 		member_lease_end(m);
 		member_halt(m, after_leaving);
 	}

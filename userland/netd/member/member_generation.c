@@ -83,7 +83,7 @@ int generation_next(struct generation *g)
 		memmove(g->lineage, g->lineage + DIGITS, len - DIGITS + 1);
 		len -= DIGITS;
 	}
-	member_hex(bytes, sizeof(bytes), g->lineage + len);
+	member_encode_hex(bytes, sizeof(bytes), g->lineage + len);
 	g->number++;
 	return 0;
 }
@@ -127,7 +127,7 @@ static void note_conflicting_cluster(struct member *m, const char *address)
 		log_err("%s; " OTHER_REMEDY, o->text);
 }
 
-const char *member_generation_failure(const struct member *m, const char **remedy)
+const char *member_generation_describe_failure(const struct member *m, const char **remedy)
 {
 	const struct other *o = &m->generations->other;
 
@@ -161,7 +161,8 @@ bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *
 		return true;
 	case GENERATION_NEWER:
 		note_newer_generation(m, tcp);
-		member_refuse(m, c, "wait", "this node was dropped by a cluster rebuild and is rejoining");
+		member_refuse_peer(m, c, "wait",
+				   "this node was dropped by a cluster rebuild and is rejoining");
 		return true;
 	case GENERATION_OTHER:
 		break;
@@ -171,7 +172,7 @@ bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *
 	return true;
 }
 
-bool member_generation_refused(struct member *m, json_t *reply)
+bool member_generation_on_refused(struct member *m, json_t *reply)
 {
 	const char *tcp = field_string(reply, "rejoin");
 	struct generation theirs;
@@ -196,7 +197,7 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 
 	m->generations->other.dialing = false;
 	if (status == -EREMOTEIO)
-		member_generation_refused(m, reply);
+		member_generation_on_refused(m, reply);
 }
 
 static const struct node_info *next_dead(struct member *m)
@@ -228,7 +229,7 @@ static void probe_dead_nodes(struct member *m, uint64_t now)
 	struct other *o = &m->generations->other;
 	const struct node_info *info;
 
-	if (!m->id.generation.number || !member_runs(m) || !member_is_leader(m) || o->dialing ||
+	if (!m->id.generation.number || !member_is_running(m) || !member_is_leader(m) || o->dialing ||
 	    retry_step(&o->dial, DIAL_MS, now) != RETRY_TRY)
 		return;
 	info = next_dead(m);
@@ -253,7 +254,7 @@ static void abandon_generation(struct member *m)
 
 	strcpy(by, m->generations->newer);
 	m->generations->newer[0] = 0;
-	if (!member_runs(m) || member_stops(m) || m->id.rejoin[0])
+	if (!member_is_running(m) || member_is_stopping(m) || m->id.rejoin[0])
 		return;
 	log_err("the cluster was rebuilt without %s; releasing its resources and rejoining through %s",
 		m->id.name, by);
@@ -298,7 +299,7 @@ static void rejoin(struct member *m)
 	machine.bearer = was->bearer;
 	machine.witness = was->witness;
 	machine.no_vote = was->no_vote;
-	member_hex(m->keys.key, sizeof(m->keys.key), secret);
+	member_encode_hex(m->keys.key, sizeof(m->keys.key), secret);
 	member_join(m, &machine, was->rejoin, secret, on_rejoined, m);
 	explicit_bzero(secret, sizeof(secret));
 }
@@ -310,7 +311,7 @@ void member_generation_tick(struct member *m)
 	if (m->generations->newer[0])
 		abandon_generation(m);
 	probe_dead_nodes(m, now);
-	if (!m->id.rejoin[0] || member_belongs(m) || m->job || member_stops(m) ||
+	if (!m->id.rejoin[0] || member_belongs_to_cluster(m) || m->job || member_is_stopping(m) ||
 	    retry_step(&m->generations->rejoin, REJOIN_MS, now) != RETRY_TRY)
 		return;
 	rejoin(m);

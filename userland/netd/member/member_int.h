@@ -148,10 +148,10 @@ static inline uint64_t member_now_ms(void)
 uint64_t member_unix_ms(void);
 /* member_engine.c */
 void member_engine_new(struct member *m);
-enum member_engine member_engine(const struct member *m);
-bool member_runs(const struct member *m);
-bool member_belongs(const struct member *m); /* in a cluster, running or not */
-void member_engine_found(struct member *m);  /* on-disk state shows membership */
+enum member_engine member_engine_state(const struct member *m);
+bool member_is_running(const struct member *m);
+bool member_belongs_to_cluster(const struct member *m); /* in a cluster, running or not */
+void member_engine_found(struct member *m);		/* on-disk state shows membership */
 /* start the engine; m->id must be set */
 int member_run(struct member *m, bool bootstrap);
 void member_halt(struct member *m, void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
@@ -162,29 +162,31 @@ void member_leave_now(struct member *m);
 void member_loop_new(struct member *m);
 void member_loop_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
 /* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
-bool member_loop_gathers(struct member *m, bool more);
+bool member_loop_is_batching(struct member *m, bool more);
 /*
  * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
  * pending calls.
  */
-void member_drop(struct member *m, uint32_t node);
+void member_drop_peer(struct member *m, uint32_t node);
 void member_loop_close(struct member *m, void (*closed)(struct member *m));
 
 /* member_self.c */
 void member_self_new(struct member *m);
-const struct node_info *member_own(struct member *m); /* this node's entry in `nodes`, or NULL */
-void member_fill_own(struct member *m, struct node_info *info);
-bool member_ready(const struct member *m);  /* the replicated tables have caught up */
-bool member_leased(const struct member *m); /* holds a lease, which implies a quorum */
-const struct lease_holder *member_lease(const struct member *m);
+const struct node_info *member_own_node_info(struct member *m); /* this node's entry in `nodes`, or NULL */
+void member_fill_own_node_info(struct member *m, struct node_info *info);
+bool member_is_ready(const struct member *m);	 /* the replicated tables have caught up */
+bool member_holds_lease(const struct member *m); /* holds a lease, which implies a quorum */
+const struct lease_holder *member_get_lease(const struct member *m);
 void member_lease_renew(struct member *m); /* renew as soon as possible */
 /* renew along with another node, unless just renewed */
 void member_lease_renew_early(struct member *m);
-void member_lease_last(struct member *m, unsigned int ms); /* request a lease that covers a netd restart */
+void member_lease_cover_restart(struct member *m,
+				unsigned int ms); /* request a lease that covers a netd restart */
 /* Stop answering on the VIPs immediately, regardless of any granted lease. */
 void member_lease_end(struct member *m);
-uint32_t member_named(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
-void member_unname(struct member *m);	       /* no longer a live member: fail its pending requests */
+uint32_t
+member_request_number(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
+void member_clear_request_number(struct member *m); /* no longer a live member: fail its pending requests */
 void member_update_status(struct member *m);
 void member_new_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
 void member_end_incarnation(struct member *m);		  /* the next start uses a new incarnation */
@@ -196,44 +198,44 @@ void member_self_watch(struct member *m); /* report if this node is lagging */
 
 /* member_stop.c */
 void member_stop_new(struct member *m);
-bool member_stops(const struct member *m); /* netd is shutting down */
-void member_stop_away(struct member *m);   /* a node has announced its own shutdown */
+bool member_is_stopping(const struct member *m); /* netd is shutting down */
+void member_on_peer_shutdown(struct member *m);	 /* a node has announced its own shutdown */
 void member_stop_tick(struct member *m);
 
 /* member_lead.c */
-void member_lead_new(struct member *m);
-uint32_t member_leader(const struct member *m);	       /* node number; 0 if none, or not in `nodes` */
-uint64_t member_leader_id(const struct member *m);     /* the leader's Raft ID */
-void member_lead_resign(struct member *m);	       /* called when the engine stops */
-uint64_t member_lead_since_ms(const struct member *m); /* time of this node's election */
-bool member_lead_may_grant(const struct member *m);    /* leader: an entry of this term is applied */
-bool member_lead_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
-bool member_lead_misses_any(struct member *m);	       /* leader: a node is late with its renewal */
-void member_lead_tick(struct member *m);
-void member_lead_check(struct member *m); /* each loop iteration */
-void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew *r);
-void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
-void member_lead_asked(struct member *m,
-		       uint32_t node);	   /* `node` waits for entries that the leader is writing to disk */
-void member_lead_stored(struct member *m); /* each loop iteration */
+void member_leader_new(struct member *m);
+uint32_t member_get_leader(const struct member *m);	    /* node number; 0 if none, or not in `nodes` */
+uint64_t member_leader_id(const struct member *m);	    /* the leader's Raft ID */
+void member_leader_resign(struct member *m);		    /* called when the engine stops */
+uint64_t member_leader_since_ms(const struct member *m);    /* time of this node's election */
+bool member_leader_may_grant_lease(const struct member *m); /* leader: an entry of this term is applied */
+bool member_leader_is_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
+bool member_leader_misses_any_node(struct member *m);	    /* leader: a node is late with its renewal */
+void member_leader_tick(struct member *m);
+void member_leader_check_nodes(struct member *m); /* each loop iteration */
+void member_leader_renew_lease(struct member *m, uint32_t from, const struct lease_renew *r);
+void member_leader_handle_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
+void member_leader_on_node_waiting(
+	struct member *m, uint32_t node); /* `node` waits for entries that the leader is writing to disk */
+void member_leader_notify_stored(struct member *m); /* each loop iteration */
 /*
  * Leader: remove a node permanently. If `silent`, the node has already stopped answering and is removed
  * now; otherwise it is removed after its lease has expired.
  */
-void member_lead_remove_node(struct member *m, const struct node_info *info, bool silent);
+void member_leader_remove_node(struct member *m, const struct node_info *info, bool silent);
 /* Returns true if the removal of this node was requested recently. */
-bool member_lead_removal_requested(const struct member *m, const struct node_info *info);
+bool member_leader_removal_is_requested(const struct member *m, const struct node_info *info);
 /* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
-uint64_t member_lead_applied(const struct member *m, uint32_t node);
-bool member_lead_hears(const struct member *m, uint32_t node); /* has renewed in this term */
-uint64_t member_lead_left_ms(struct member *m, const struct node_info *info);
-bool member_lead_misses(struct member *m, const struct node_info *info);
+uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node);
+bool member_leader_hears_node(const struct member *m, uint32_t node); /* has renewed in this term */
+uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info);
+bool member_leader_misses_node(struct member *m, const struct node_info *info);
 
 /* member_succession.c */
 void member_succession_new(struct member *m);
 void member_succession_start(struct member *m);
 void member_succession_confirms(struct member *m); /* call when this node confirms a lease round */
-void member_succession_ask(struct member *m, const uint32_t *voters, size_t n); /* call after election */
+void member_succession_request(struct member *m, const uint32_t *voters, size_t n); /* call after election */
 /*
  * Leader: returns the latest possible start time (member_now_ns()) of any lease from an earlier term, or 0
  * if not known yet.
@@ -244,44 +246,44 @@ uint64_t member_succession_since(const struct member *m);
 void member_voters_new(struct member *m);
 void member_voters_tick(struct member *m); /* leader only */
 void member_voters_stop(struct member *m);
-void member_hand_over(struct member *m); /* leader: transfer leadership if possible */
+void member_hand_over_leadership(struct member *m); /* leader: transfer leadership if possible */
 
 /* member_job.c */
 void member_job_tick(struct member *m);
-void member_job_left(struct member *m);		/* this machine has left the cluster */
-bool member_job_undone(const struct member *m); /* leaving because a join or init failed */
+void member_job_on_left(struct member *m);		 /* this machine has left the cluster */
+bool member_job_is_rolling_back(const struct member *m); /* leaving because a join or init failed */
 void member_fail(member_done_fn *done, void *arg, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 5, 6)));
 
 /* member_join.c */
 void member_join_new(struct member *m);
-void member_hello_query(struct member *m, struct secure_conn *c, const char *identity, json_t *hello);
-void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello);
+void member_handle_query_hello(struct member *m, struct secure_conn *c, const char *identity, json_t *hello);
+void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *hello);
 
 /* member_leave.c */
 void member_leave_new(struct member *m);
-void member_leave_confirmed(struct member *m);	 /* another node reports that this node was removed */
-bool member_leave_asked(const struct member *m); /* a leave is pending and may already have committed */
+void member_leave_on_confirmed(struct member *m);     /* another node reports that this node was removed */
+bool member_leave_is_pending(const struct member *m); /* a leave is pending and may already have committed */
 /* leave committed; the engine runs while its vote is needed */
-bool member_left(const struct member *m);
+bool member_has_left(const struct member *m);
 void member_leave_progress(struct member *m); /* state is NODE_LEFT: stop once that is safe */
-void member_leave_over(struct member *m);     /* the node has left: reset the state */
+void member_leave_finish(struct member *m);   /* the node has left: reset the state */
 
 /* member_suspect.c */
 void member_suspect_new(struct member *m);
 void member_suspect_start(struct member *m);
 void member_suspect_stop(struct member *m);
 /* 1, 0, or -1 if unknown on this node */
-int member_suspected(struct member *m, const struct node_info *info);
+int member_node_is_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
 void member_recover_new(struct member *m);
-void member_recover_began(struct member *m); /* this node is the only voter of a new generation */
+void member_on_recovery_begun(struct member *m); /* this node is the only voter of a new generation */
 /*
  * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
  * listed as joining. Returns false while any such node remains.
  */
-bool member_recover_settled(struct member *m);
+bool member_settle_recovery(struct member *m);
 
 /* member_generation.c */
 void member_generation_new(struct member *m);
@@ -293,48 +295,50 @@ void generation_unpack(json_t *obj, struct generation *g);
 /* If the hello comes from another generation, refuses it and returns true. */
 bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *hello);
 /* Handle a refusal of this node's hello. Returns true if the cause is a different generation. */
-bool member_generation_refused(struct member *m, json_t *reply);
+bool member_generation_on_refused(struct member *m, json_t *reply);
 /* Returns an error message if a conflicting rebuilt cluster exists, else NULL. */
-const char *member_generation_failure(const struct member *m, const char **remedy);
+const char *member_generation_describe_failure(const struct member *m, const char **remedy);
 void member_generation_tick(struct member *m);
 
 /* member_clone.c */
 int member_clone_new(struct member *m); /* -EIO if getrandom() fails */
 void member_clone_pack(const struct member *m, json_t *obj);
 /* If the hello comes from a known or suspected clone, refuses it and returns true. */
-bool member_clone_differs(struct member *m, struct secure_conn *c, json_t *hello);
-void member_clone_answer(const struct member *m, struct secure_conn *c); /* reply with the instance ID */
+bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hello);
+void member_answer_clone_check(const struct member *m,
+			       struct secure_conn *c); /* reply with the instance ID */
 /* Handle a refusal of this node's hello, which may say that this machine is a clone. */
-void member_clone_refused(struct member *m, json_t *reply);
+void member_clone_on_refused(struct member *m, json_t *reply);
 /* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
-const char *member_clone_failure(const struct member *m, const char **remedy);
+const char *member_clone_describe_failure(const struct member *m, const char **remedy);
 void member_clone_tick(struct member *m);
-void member_clone_forget(struct member *m); /* the engine stops: forget all instance IDs */
-void member_clone_left(struct member *m);   /* this machine has left the cluster */
+void member_clone_forget(struct member *m);  /* the engine stops: forget all instance IDs */
+void member_clone_on_left(struct member *m); /* this machine has left the cluster */
 
 /* member_link.c */
 int member_link_new(struct member *m);
-void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
+void member_handle_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 json_t *member_make_hello(void *arg, const char *purpose);
 uint64_t member_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 0 if absent */
 /* Returns "" if both nodes support a common protocol version, else an error message. */
 const char *member_version_differs(json_t *hello);
 
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
-void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
+void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
 bool member_log_once(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
-void member_refused(struct member *m, json_t *reply);
+void member_on_refused(struct member *m, json_t *reply);
 
 /* member_level.c */
 void member_level_new(struct member *m);
 void member_level_tick(struct member *m);
-/* Notes a hello without a common protocol version for member_level_failure(). */
+/* Notes a hello without a common protocol version for member_level_describe_failure(). */
 void member_level_mismatch(struct member *m, json_t *hello);
 /* If the hello comes from a node that is too old, refuses it and returns true. Otherwise records the level. */
-bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose);
+bool member_level_refuse_old_node(struct member *m, struct secure_conn *c, json_t *hello,
+				  const char *purpose);
 /* Returns an error message if a member is refused because of its release, else NULL. */
-const char *member_level_failure(const struct member *m, const char **remedy);
+const char *member_level_describe_failure(const struct member *m, const char **remedy);
 
 /* member_key.c */
 int member_key_load(struct member *m); /* 1: loaded, 0: no key, or a negative errno */
@@ -348,25 +352,25 @@ int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], ui
 			char hint[TRANSPORT_ADDRESS_MAX]);
 
 /* member_rotate.c */
-void member_rotate_new(struct member *m);
-void member_rotate_start(struct member *m);
-void member_rotate_tick(struct member *m);
-void member_rotate_stop(struct member *m);
-void member_rotate_unknown(struct member *m); /* a peer used an unknown key */
-void member_hello_key(struct member *m, struct secure_conn *c);
+void member_key_rotation_new(struct member *m);
+void member_key_rotation_start(struct member *m);
+void member_key_rotation_tick(struct member *m);
+void member_key_rotation_stop(struct member *m);
+void member_key_rotation_on_unknown_key(struct member *m); /* a peer used an unknown key */
+void member_handle_key_hello(struct member *m, struct secure_conn *c);
 
 /* member_conf.c */
 void member_conf_new(struct member *m);
-uint32_t member_lease_ms(struct member *m);	 /* lease time for new grants */
-uint32_t member_lease_held_ms(struct member *m); /* longest lease that a node may still hold */
-void member_lease_settle(struct member *m);	 /* leader: drop the old lease time once it has expired */
+uint32_t member_lease_ms(struct member *m);	   /* lease time for new grants */
+uint32_t member_lease_held_ms(struct member *m);   /* longest lease that a node may still hold */
+void member_drop_old_lease_time(struct member *m); /* leader: drop the old lease time once it has expired */
 
 /* member_known.c */
 void member_known_new(struct member *m);
 void member_known_load(struct member *m);
 void member_known_add(struct member *m, const char *address);
 /* Returns the i-th known address, wrapping around, or NULL if none is known. */
-const char *member_known(const struct member *m, size_t i);
+const char *member_known_address_at(const struct member *m, size_t i);
 void member_known_tick(struct member *m);
 
 /* member_state.c */
@@ -374,33 +378,33 @@ int member_state_load(struct member *m); /* 1: loaded, 0: no state, or a negativ
 int member_state_save(struct member *m);
 void member_state_wipe(struct member *m);
 int member_raft_dir(struct member *m, bool fresh); /* create the directory; read or generate the Raft ID */
-bool member_disk_full(struct member *m);
+bool member_disk_is_full(struct member *m);
 void member_log_set_aside(struct member *m);
 void member_log_remove_damaged(struct member *m);
 uint64_t member_incarnation(struct member *m, bool next);
-void member_hex(const void *data, size_t len, char *out);
-int member_unhex(const char *text, void *out, size_t len);
+void member_encode_hex(const void *data, size_t len, char *out);
+int member_decode_hex(const char *text, void *out, size_t len);
 
 /* member_disk.c */
 int member_disk_boot(struct member *m); /* start the engine of an existing member */
 void member_disk_new(struct member *m);
-void member_disk_left(struct member *m);	  /* the log has been removed */
-bool member_disk_rejoins(const struct member *m); /* waiting for readmission with an empty log */
+void member_disk_on_left(struct member *m);	      /* the log has been removed */
+bool member_disk_must_rejoin(const struct member *m); /* waiting for readmission with an empty log */
 /* Leader: notify a node that it has lost entries that it had acknowledged. */
 void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
 /* Handle a failure of member_run() or its preparation. Returns 0 if handled, else `r`. */
-int member_disk_failed(struct member *m, int r);
+int member_disk_on_failure(struct member *m, int r);
 void member_disk_tick(struct member *m);
-const char *member_disk_failure(const struct member *m, const char **remedy);
+const char *member_disk_describe_failure(const struct member *m, const char **remedy);
 
 /* member_raft.c */
 void member_raft_new(struct member *m);
 void member_raft_send(struct member *m, const struct raft_message *message);
-void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address);
-void member_raft_prefer(struct member *m,
-			uint32_t node);	  /* `node` waits for a result: send its messages first */
-void member_raft_flush(struct member *m); /* call before the loop sleeps */
-bool member_raft_linked(const struct member *m, uint64_t id); /* `id` has an inbound connection */
+void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address);
+void member_raft_prioritize_node(struct member *m,
+				 uint32_t node); /* `node` waits for a result: send its messages first */
+void member_raft_flush(struct member *m);	 /* call before the loop sleeps */
+bool member_raft_has_inbound_link(const struct member *m, uint64_t id); /* `id` has an inbound connection */
 void member_raft_drop(struct member *m, uint64_t id);
 void member_raft_tick(struct member *m);
 void member_raft_stop(struct member *m);

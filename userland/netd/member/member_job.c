@@ -39,7 +39,7 @@ struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned
 {
 	struct member_job *j;
 
-	if (m->job || member_stops(m) || (m->secure && !member_runs(m))) {
+	if (m->job || member_is_stopping(m) || (m->secure && !member_is_running(m))) {
 		member_fail(done, arg, 1, "wait for it to finish",
 			    "another init, join or leave is in progress");
 		return NULL;
@@ -74,8 +74,8 @@ void member_job_fail(struct member *m, int code, const char *remedy, const char 
 	fill_error(&j->failure, code, remedy, fmt, ap);
 	va_end(ap);
 	j->step = JOB_FAILED;
-	if (j->kind != JOB_LEAVE && member_runs(m)) {
-		member_leave_now(m); /* member_job_left() ends the job */
+	if (j->kind != JOB_LEAVE && member_is_running(m)) {
+		member_leave_now(m); /* member_job_on_left() ends the job */
 		return;
 	}
 	if (j->kind != JOB_LEAVE)
@@ -83,7 +83,7 @@ void member_job_fail(struct member *m, int code, const char *remedy, const char 
 	member_job_end(m, &m->job->failure);
 }
 
-bool member_job_undone(const struct member *m)
+bool member_job_is_rolling_back(const struct member *m)
 {
 	return m->job && m->job->step == JOB_FAILED;
 }
@@ -93,7 +93,7 @@ struct member_job *member_job_of(const struct member *m, enum job_kind kind)
 	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : NULL;
 }
 
-void member_job_left(struct member *m)
+void member_job_on_left(struct member *m)
 {
 	if (!m->job)
 		return;
@@ -182,8 +182,8 @@ static void job_timed_out(struct member *m)
 			m, 3,
 			"bring enough voters back online, see `netctl nodes`; if they are permanently lost, "
 			"run `netctl recover`",
-			"no quorum to confirm that %s has left", member_name(m, j->node));
-	else if (member_left(m))
+			"no quorum to confirm that %s has left", member_node_name(m, j->node));
+	else if (member_has_left(m))
 		member_job_fail(
 			m, 3,
 			"it stops automatically when the other voters are back; use --force if they are lost",
@@ -206,13 +206,13 @@ void member_job_tick(struct member *m)
 		member_job_end(m, NULL);
 		return;
 	}
-	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_runs(m)) {
+	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_is_running(m)) {
 		member_leave_now(m);
 		return;
 	}
 	step = retry_step(&j->retry, ASK_MS, member_now_ms());
 	if (step == RETRY_GIVE_UP)
 		job_timed_out(m);
-	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_runs(m) && !member_left(m))
+	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_is_running(m) && !member_has_left(m))
 		member_leave_ask(m);
 }

@@ -60,22 +60,22 @@ static void start_init(struct member *m, const struct member_machine *machine)
 		member_job_fail(m, 1, "try again", "cannot get random numbers from the kernel");
 		return;
 	}
-	member_hex(cluster, sizeof(cluster), m->id.cluster);
+	member_encode_hex(cluster, sizeof(cluster), m->id.cluster);
 	if (!member_start_engine(m, true))
 		log_notice("created a new cluster: node %s at %s over %s%s", m->id.name, m->id.tcp,
 			   m->id.transport, m->insecure ? ", IN CLEAR TEXT" : "");
 }
 
-void member_init(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
-		 member_done_fn *done, void *arg)
+void member_create_cluster(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
+			   member_done_fn *done, void *arg)
 {
 	struct member_job *j;
 
-	if (member_belongs(m) && !m->job && same_machine(m, machine)) {
+	if (member_belongs_to_cluster(m) && !m->job && same_machine(m, machine)) {
 		done(arg, NULL);
 		return;
 	}
-	if (member_belongs(m) && !m->job) {
+	if (member_belongs_to_cluster(m) && !m->job) {
 		member_fail(done, arg, 1, "run `netctl leave` first",
 			    "this machine is already in a cluster, as %s at %s", m->id.name, m->id.tcp);
 		return;
@@ -118,8 +118,8 @@ static void send_join_request(struct member *m)
 	struct node_info info;
 	char text[2 * sizeof(info) + 1];
 
-	member_fill_own(m, &info);
-	member_hex(&info, sizeof(info), text);
+	member_fill_own_node_info(m, &info);
+	member_encode_hex(&info, sizeof(info), text);
 	c.hello = member_make_hello(m, "join");
 	json_object_set_new(c.hello, "info", json_string(text));
 	if (!secure_connect(m->secure, &c))
@@ -137,7 +137,7 @@ static int store_received_key(struct member *m, json_t *reply)
 
 	if (m->insecure)
 		return 0;
-	if (!text || strlen(text) != 2 * sizeof(key) || member_unhex(text, key, sizeof(key)) < 0)
+	if (!text || strlen(text) != 2 * sizeof(key) || member_decode_hex(text, key, sizeof(key)) < 0)
 		return -EPROTO;
 	r = member_key_store(m, key, generation ? (unsigned int)json_integer_value(generation) : 1);
 	explicit_bzero(key, sizeof(key));
@@ -245,7 +245,7 @@ void member_join(struct member *m, const struct member_machine *machine, const c
 	char hint[TRANSPORT_ADDRESS_MAX], address[TRANSPORT_ADDRESS_MAX];
 	struct member_job *j;
 
-	if (member_belongs(m) && !m->job) {
+	if (member_belongs_to_cluster(m) && !m->job) {
 		member_fail(done, arg, 1, "run `netctl leave` first",
 			    "this machine is already in a cluster, as %s", m->id.name);
 		return;
@@ -271,13 +271,13 @@ void member_join(struct member *m, const struct member_machine *machine, const c
 
 /* ---- join: the existing members ---- */
 
-void member_hello_query(struct member *m, struct secure_conn *c, const char *identity, json_t *hello)
+void member_handle_query_hello(struct member *m, struct secure_conn *c, const char *identity, json_t *hello)
 {
 	char key[2 * SECURE_KEY_BYTES + 1] = "";
 	json_t *reply;
 
 	if (!m->insecure)
-		member_hex(m->keys.key, sizeof(m->keys.key), key);
+		member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
 			  "key_generation", (int)m->keys.generation);
 	generation_pack(reply, &m->id.generation);
@@ -321,7 +321,7 @@ static void register_node(struct member *m, const char *text, void (*answer)(voi
 	n->answer = answer;
 	n->arg = arg;
 	if (!text || strlen(text) != 2 * sizeof(n->info) ||
-	    member_unhex(text, &n->info, sizeof(n->info)) < 0) {
+	    member_decode_hex(text, &n->info, sizeof(n->info)) < 0) {
 		answer(arg, member_refusal(1, "run the same version on all nodes", "malformed join request"));
 		free(n);
 		return;
@@ -345,7 +345,7 @@ static void on_leader_join_reply(void *arg, int status, json_t *answer)
 		secure_answer(arg, json_incref(answer));
 }
 
-void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello)
+void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *hello)
 {
 	const char *text = field_string(hello, "info");
 	json_t *request;
@@ -354,13 +354,13 @@ void member_hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 		register_node(m, text, answer_conn, c);
 		return;
 	}
-	if (!member_leader(m) || !text) {
+	if (!member_get_leader(m) || !text) {
 		secure_answer(c, member_refusal(3, "see `netctl status` on a member",
 						"the cluster has no leader"));
 		return;
 	}
 	request = json_pack("{ss}", "info", text);
-	peer_call(m->peers, member_leader(m), "member.join", request, 8000, on_leader_join_reply, c);
+	peer_call(m->peers, member_get_leader(m), "member.join", request, 8000, on_leader_join_reply, c);
 	json_decref(request);
 }
 
@@ -381,5 +381,5 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 
 void member_join_new(struct member *m)
 {
-	peer_handle(m->peers, "member.join", handle_join, m);
+	peer_register_handler(m->peers, "member.join", handle_join, m);
 }

@@ -94,22 +94,22 @@ static int token_key(struct member *m, const char *name, uint8_t key[SECURE_KEY_
 	return 0;
 }
 
-int member_token(struct member *m, unsigned int ttl_s, char *out, size_t size)
+int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t size)
 {
 	uint8_t secret[SECURE_KEY_BYTES], nonce[8];
 	char name[64], hex[2 * SECURE_KEY_BYTES + 1], nonce_hex[17];
 
-	if (!member_belongs(m))
+	if (!member_belongs_to_cluster(m))
 		return -ENOTCONN;
 	if (m->insecure || !m->keys.has_key)
 		return -ENOTSUP;
 	if (getrandom(nonce, sizeof(nonce), 0) != sizeof(nonce))
 		return -errno;
-	member_hex(nonce, sizeof(nonce), nonce_hex);
+	member_encode_hex(nonce, sizeof(nonce), nonce_hex);
 	snprintf(name, sizeof(name), TOKEN_PREFIX "%llx-%s",
 		 (unsigned long long)(member_unix_ms() / 1000 + ttl_s), nonce_hex);
 	token_secret(m, name, secret);
-	member_hex(secret, sizeof(secret), hex);
+	member_encode_hex(secret, sizeof(secret), hex);
 	OPENSSL_cleanse(secret, sizeof(secret));
 	if ((size_t)snprintf(out, size, "%s:%s@%s", name, hex, m->id.tcp) >= size)
 		return -ENOSPC;
@@ -134,7 +134,7 @@ int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTE
 		return -ENOKEY;
 	r = keyring_find(&m->keys, identity + strlen(KEY_PREFIX), key, &old);
 	if (r < 0)
-		member_rotate_unknown(m);
+		member_key_rotation_on_unknown_key(m);
 	return r;
 }
 
@@ -157,7 +157,7 @@ int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], ui
 		*secret++ = 0;
 	else
 		secret = copy;
-	if (strlen(secret) != 2 * SECURE_KEY_BYTES || member_unhex(secret, key, SECURE_KEY_BYTES) < 0)
+	if (strlen(secret) != 2 * SECURE_KEY_BYTES || member_decode_hex(secret, key, SECURE_KEY_BYTES) < 0)
 		return -EINVAL;
 	if (secret == copy) {
 		keys_name(key, name);
@@ -170,7 +170,7 @@ int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], ui
 	return 0;
 }
 
-bool member_secret_ours(struct member *m, const char *text)
+bool member_secret_is_ours(struct member *m, const char *text)
 {
 	char identity[SECURE_IDENTITY_MAX], hint[TRANSPORT_ADDRESS_MAX];
 	uint8_t theirs[SECURE_KEY_BYTES], ours[SECURE_KEY_BYTES];

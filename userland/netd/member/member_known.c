@@ -49,7 +49,7 @@ void member_known_load(struct member *m)
 	fclose(f);
 }
 
-const char *member_known(const struct member *m, size_t i)
+const char *member_known_address_at(const struct member *m, size_t i)
 {
 	return m->known->n ? m->known->address[i % m->known->n] : NULL;
 }
@@ -122,12 +122,12 @@ static const struct kddm_linker nodes_linker = {
 void member_known_new(struct member *m)
 {
 	m->known = must(calloc(1, sizeof(*m->known)));
-	kddm_link(m->nodes, &nodes_linker, m);
+	kddm_add_observer(m->nodes, &nodes_linker, m);
 }
 
 void member_known_tick(struct member *m)
 {
-	if (!member_runs(m) || !member_ready(m) || !m->known->changed)
+	if (!member_is_running(m) || !member_is_ready(m) || !m->known->changed)
 		return;
 	m->known->changed = false;
 	save_addresses(m);

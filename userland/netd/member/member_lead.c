@@ -53,7 +53,7 @@ static uint64_t grantor_now_ns(void)
 	return (uint64_t)clock_read_ns(CLOCK_MONOTONIC_RAW);
 }
 
-void member_lead_new(struct member *m)
+void member_leader_new(struct member *m)
 {
 	m->lead = must(calloc(1, sizeof(*m->lead)));
 }
@@ -65,7 +65,7 @@ bool member_is_leader(const struct member *m)
 	return m->lead->ours;
 }
 
-uint32_t member_leader(const struct member *m)
+uint32_t member_get_leader(const struct member *m)
 {
 	return m->lead->number;
 }
@@ -75,17 +75,17 @@ uint64_t member_leader_id(const struct member *m)
 	return m->lead->raft_id;
 }
 
-uint64_t member_lead_since_ms(const struct member *m)
+uint64_t member_leader_since_ms(const struct member *m)
 {
 	return m->lead->elected_ms;
 }
 
-void member_lead_resign(struct member *m)
+void member_leader_resign(struct member *m)
 {
 	m->lead->ours = false;
 	m->lead->number = 0;
 	m->lead->raft_id = 0;
-	lease_grantor_resigned(&m->lead->grantor);
+	lease_grantor_on_resigned(&m->lead->grantor);
 }
 
 /* Map the leader's Raft ID to its node number, which requests and leases use. */
@@ -136,17 +136,17 @@ static void note_leadership(struct member *m)
 	if (leads == l->ours)
 		return;
 	l->ours = leads;
-	kddm_resigned(m->kddm);
+	kddm_on_resigned(m->kddm);
 	if (!leads) {
-		lease_grantor_resigned(&l->grantor);
+		lease_grantor_on_resigned(&l->grantor);
 		return;
 	}
-	lease_grantor_elected(&l->grantor, kddm_raft_term(m->raft), grantor_now_ns());
+	lease_grantor_on_elected(&l->grantor, kddm_raft_term(m->raft), grantor_now_ns());
 	memset(l->charge, 0, sizeof(l->charge));
 	l->elected_index = kddm_raft_last_index(m->raft);
 	l->elected_ms = member_now_ms();
 	if (l->former.number)
-		member_succession_ask(m, voters, list_voters(m, voters));
+		member_succession_request(m, voters, list_voters(m, voters));
 	kddm_resend(m->kddm);
 	/* Entries from earlier terms are committed only together with an entry of this term. */
 	kddm_raft_barrier(m->raft);
@@ -167,11 +167,11 @@ static void give_grant(struct member *m, const struct node_info *info)
 		peers_send(m->peers, info->number, PEER_LEASE_GRANT, 0, &g, sizeof(g));
 }
 
-void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term)
+void member_leader_handle_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term)
 {
 	const struct kddm_object *obj;
 
-	if (!member_is_leader(m) || !lease_grantor_ack(&m->lead->grantor, from, round, term))
+	if (!member_is_leader(m) || !lease_grantor_handle_ack(&m->lead->grantor, from, round, term))
 		return;
 	kddm_for_each(m->nodes, obj) give_grant(m, obj->value);
 }
@@ -180,7 +180,7 @@ void member_lead_ack(struct member *m, uint32_t from, uint64_t round, uint64_t t
  * Grant no lease until an entry of this term is applied. Before that, an entry from an earlier term may
  * still declare a node dead, and a node with such an entry may still win an election.
  */
-bool member_lead_may_grant(const struct member *m)
+bool member_leader_may_grant_lease(const struct member *m)
 {
 	return kddm_raft_applied(m->raft) > m->lead->elected_index;
 }
@@ -191,15 +191,15 @@ static void run_round(struct member *m)
 	size_t n = list_voters(m, voters);
 	uint64_t term = m->lead->grantor.term, round;
 
-	if (!member_lead_may_grant(m) ||
-	    !lease_grantor_round(&m->lead->grantor, voters, n, member_lease_ms(m), grantor_now_ns()))
+	if (!member_leader_may_grant_lease(m) ||
+	    !lease_grantor_start_round(&m->lead->grantor, voters, n, member_lease_ms(m), grantor_now_ns()))
 		return;
 	round = m->lead->grantor.round;
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != m->self && voters[i] != UINT32_MAX)
 			peers_send(m->peers, voters[i], PEER_ROUND, round, &term, sizeof(term));
 	member_succession_confirms(m);
-	member_lead_ack(m, m->self, round, kddm_raft_term(m->raft));
+	member_leader_handle_ack(m, m->self, round, kddm_raft_term(m->raft));
 }
 
 /* Returns true if a round could start now, but would not cover all nodes. */
@@ -215,7 +215,7 @@ static bool expects_renewals(struct member *m)
 	return k->waiting < up;
 }
 
-void member_lead_renew(struct member *m, uint32_t from, const struct lease_renew *r)
+void member_leader_renew_lease(struct member *m, uint32_t from, const struct lease_renew *r)
 {
 	if (!member_is_leader(m))
 		return;
@@ -231,7 +231,7 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 
 	if (info->state != NODE_UP)
 		return;
-	wanted = lease_grantor_wanted(&m->lead->grantor, info, member_lease_ms(m), now_ns);
+	wanted = lease_grantor_wanted_ms(&m->lead->grantor, info, member_lease_ms(m), now_ns);
 	away = lease_grantor_away(&m->lead->grantor, info);
 	if (away < 0)
 		away = !!(info->flags & NODE_AWAY);
@@ -244,39 +244,39 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEASE, &change, NULL, NULL);
 }
 
-bool member_lead_caught_up(const struct member *m)
+bool member_leader_is_caught_up(const struct member *m)
 {
 	return kddm_raft_applied(m->raft) >= m->lead->elected_index;
 }
 
-bool member_lead_hears(const struct member *m, uint32_t node)
+bool member_leader_hears_node(const struct member *m, uint32_t node)
 {
 	return m->lead->grantor.node[node].sent_ns;
 }
 
 bool member_is_unheard(const struct member *m, uint32_t node)
 {
-	return member_is_leader(m) && node != m->self && !member_lead_hears(m, node);
+	return member_is_leader(m) && node != m->self && !member_leader_hears_node(m, node);
 }
 
-uint64_t member_lead_applied(const struct member *m, uint32_t node)
+uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node)
 {
 	return m->lead->grantor.node[node].applied;
 }
 
-uint64_t member_lead_left_ms(struct member *m, const struct node_info *info)
+uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info)
 {
 	return lease_grantor_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), grantor_now_ns());
 }
 
-bool member_lead_misses(struct member *m, const struct node_info *info)
+bool member_leader_misses_node(struct member *m, const struct node_info *info)
 {
 	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = grantor_now_ns();
 
 	return basis && now > basis && (now - basis) / 1000000 > member_lease_ms(m) / 2;
 }
 
-bool member_lead_misses_any(struct member *m)
+bool member_leader_misses_any_node(struct member *m)
 {
 	const struct kddm_object *obj;
 
@@ -284,7 +284,7 @@ bool member_lead_misses_any(struct member *m)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_UP && member_lead_misses(m, info))
+		if (info->state == NODE_UP && member_leader_misses_node(m, info))
 			return true;
 	}
 	return false;
@@ -319,7 +319,7 @@ static void submit_leave(struct member *m, const struct node_info *info, uint64_
  * Removing a node releases its resources immediately, so the node must have stopped answering: either it
  * has said so or its lease has expired. Until then it gets no new lease.
  */
-void member_lead_remove_node(struct member *m, const struct node_info *info, bool silent)
+void member_leader_remove_node(struct member *m, const struct node_info *info, bool silent)
 {
 	uint64_t now = member_now_ms();
 
@@ -331,7 +331,7 @@ void member_lead_remove_node(struct member *m, const struct node_info *info, boo
 		submit_leave(m, info, now);
 }
 
-bool member_lead_removal_requested(const struct member *m, const struct node_info *info)
+bool member_leader_removal_is_requested(const struct member *m, const struct node_info *info)
 {
 	const struct charge *c = &m->lead->charge[info->number];
 
@@ -340,7 +340,7 @@ bool member_lead_removal_requested(const struct member *m, const struct node_inf
 
 static void remove_or_declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
-	if (member_lead_removal_requested(m, info))
+	if (member_leader_removal_is_requested(m, info))
 		submit_leave(m, info, now_ms);
 	else
 		declare_dead(m, info, now_ms);
@@ -386,7 +386,7 @@ static void check_node_leases(struct member *m)
 	const struct kddm_object *obj;
 
 	lease_grantor_tick(&m->lead->grantor, now);
-	if (!member_lead_caught_up(m)) /* entries from earlier terms may still extend a lease */
+	if (!member_leader_is_caught_up(m)) /* entries from earlier terms may still extend a lease */
 		return;
 	backdate_former_leader(m, now);
 	kddm_for_each(m->nodes, obj)
@@ -397,7 +397,7 @@ static void check_node_leases(struct member *m)
 			expire_join(m, info, member_now_ms());
 		if (info->state != NODE_UP || info->number == m->self)
 			continue;
-		if (lease_grantor_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
+		if (lease_grantor_node_is_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
 			remove_or_declare_dead(m, info, member_now_ms());
 	}
 	kddm_for_each(m->nodes, obj) adjust_lease(m, obj->value, now);
@@ -405,7 +405,7 @@ static void check_node_leases(struct member *m)
 
 /* ---- requesters waiting for the leader's disk ---- */
 
-void member_lead_asked(struct member *m, uint32_t node)
+void member_leader_on_node_waiting(struct member *m, uint32_t node)
 {
 	if (!m->lead->finds_out[node] || m->lead->askers[0].node == node || m->lead->askers[1].node == node)
 		return;
@@ -417,7 +417,7 @@ void member_lead_asked(struct member *m, uint32_t node)
  * Tell requesters how far the leader has stored the log. A requester that has also stored the entry then
  * knows that it is committed.
  */
-void member_lead_stored(struct member *m)
+void member_leader_notify_stored(struct member *m)
 {
 	uint64_t term = kddm_raft_term(m->raft), index;
 
@@ -438,13 +438,13 @@ void member_lead_stored(struct member *m)
 
 /* ---- loop hooks ---- */
 
-void member_lead_check(struct member *m)
+void member_leader_check_nodes(struct member *m)
 {
 	note_leadership(m);
 	note_leader(m);
 	if (!member_is_leader(m))
 		return;
-	if (!member_loop_gathers(m, expects_renewals(m)))
+	if (!member_loop_is_batching(m, expects_renewals(m)))
 		run_round(m);
 	kddm_raft_notify_commits(m->raft);
 }
@@ -454,20 +454,20 @@ static void register_first_node(struct member *m)
 {
 	struct node_info info;
 
-	if (kddm_count(m->nodes) || !kddm_idle(m->kddm))
+	if (kddm_count_objects(m->nodes) || !kddm_is_idle(m->kddm))
 		return;
-	member_fill_own(m, &info);
+	member_fill_own_node_info(m, &info);
 	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_JOIN, &info, NULL, NULL);
 }
 
-void member_lead_tick(struct member *m)
+void member_leader_tick(struct member *m)
 {
 	if (!member_is_leader(m))
 		return;
-	if (!member_lead_may_grant(m))
+	if (!member_leader_may_grant_lease(m))
 		kddm_raft_barrier(m->raft);
 	register_first_node(m);
 	check_node_leases(m);
-	member_lease_settle(m);
+	member_drop_old_lease_time(m);
 	member_voters_tick(m);
 }

@@ -19,12 +19,12 @@ struct member_departure {
 	struct retry ask;
 };
 
-bool member_left(const struct member *m)
+bool member_has_left(const struct member *m)
 {
 	return m->departure->out_ms;
 }
 
-void member_leave_over(struct member *m)
+void member_leave_finish(struct member *m)
 {
 	memset(m->departure, 0, sizeof(*m->departure));
 }
@@ -51,7 +51,7 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 	if (info->state != NODE_LEFT) {
 		if (t->node == m->self)
 			member_lease_end(m);
-		member_lead_remove_node(m, info, t->node == m->self || (t->silent && from == t->node));
+		member_leader_remove_node(m, info, t->node == m->self || (t->silent && from == t->node));
 		return json_pack("{sb}", "gone", 0);
 	}
 	return json_pack("{sb}", "gone", kddm_raft_role(m->raft, info->raft_id) < 0);
@@ -81,7 +81,7 @@ static void leave_answered(struct member *m, json_t *answer)
 	else if (field_true(answer, "gone") && j->node != m->self)
 		member_job_end(m, NULL);
 	else if (field_true(answer, "gone"))
-		member_leave_confirmed(m); /* removed before the leave entry arrived, so it never will */
+		member_leave_on_confirmed(m); /* removed before the leave entry arrived, so it never will */
 }
 
 static void on_leave_answer(void *arg, int status, json_t *answer)
@@ -103,10 +103,10 @@ void member_leave_ask(struct member *m)
 
 		leave_answered(m, answer);
 		json_decref(answer);
-	} else if (member_leader(m)) {
+	} else if (member_get_leader(m)) {
 		request = json_pack("{si sI sb sb}", "node", (int)j->node, "raft_id", (json_int_t)j->raft_id,
 				    "force", j->force, "silent", j->node == m->self);
-		peer_call(m->peers, member_leader(m), "member.leave", request, 2000, on_leave_answer, m);
+		peer_call(m->peers, member_get_leader(m), "member.leave", request, 2000, on_leave_answer, m);
 		json_decref(request);
 	}
 }
@@ -152,18 +152,18 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 	const struct node_info *info;
 	struct member_job *j;
 
-	if (!member_belongs(m)) {
+	if (!member_belongs_to_cluster(m)) {
 		member_fail(done, arg, 4, "run `netctl init` or `netctl join`",
 			    "this machine is not in a cluster");
 		return;
 	}
-	if (member_ready(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
+	if (member_is_ready(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
 		member_fail(
 			done, arg, 1, "bring the other nodes back first, or use --force to confirm",
 			"no other node is up: leaving would destroy the cluster with its VIPs and settings");
 		return;
 	}
-	if (member_ready(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
+	if (member_is_ready(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
 		member_fail(done, arg, 1, "add a node that can vote, or remove the other nodes first",
 			    "all other nodes that are up joined with --no-vote, so none can take over");
 		return;
@@ -177,7 +177,7 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 	info = nodes_get(m->nodes, j->node);
 	j->raft_id = info ? info->raft_id : 0;
 	j->retry.until_ms += lease_of(m, info); /* the node's lease may have to expire first */
-	if (!j->node || (j->node == m->self && !member_runs(m)))
+	if (!j->node || (j->node == m->self && !member_is_running(m)))
 		member_leave_now(m); /* never registered or not running: no node depends on this one */
 }
 
@@ -265,7 +265,7 @@ void member_leave_progress(struct member *m)
 	if (!m->departure->out_ms) {
 		m->departure->out_ms = now;
 		member_lease_end(m);
-		member_unname(m);
+		member_clear_request_number(m);
 	}
 	if (may_stop(m)) {
 		member_leave_now(m);
@@ -274,9 +274,9 @@ void member_leave_progress(struct member *m)
 	if (retry_step(&m->departure->ask, LEAVE_ASK_MS, now) != RETRY_TRY)
 		return;
 	if (member_is_leader(m))
-		member_hand_over(m);
-	else if (member_leader(m))
-		ask_whether_gone(m, member_leader(m));
+		member_hand_over_leadership(m);
+	else if (member_get_leader(m))
+		ask_whether_gone(m, member_get_leader(m));
 	else if (now - m->departure->out_ms > LEAVE_ALONE_MS)
 		ask_all_whether_gone(m);
 }
@@ -285,13 +285,13 @@ void member_leave_progress(struct member *m)
  * Accept another node's report that this node has left. The leave entry may never arrive once this node is
  * outside the Raft configuration.
  */
-void member_leave_confirmed(struct member *m)
+void member_leave_on_confirmed(struct member *m)
 {
-	if (member_leave_asked(m))
+	if (member_leave_is_pending(m))
 		m->job->step = JOB_ACCEPTED;
 }
 
-bool member_leave_asked(const struct member *m)
+bool member_leave_is_pending(const struct member *m)
 {
 	const struct member_job *j = member_job_of(m, JOB_LEAVE);
 
@@ -301,5 +301,5 @@ bool member_leave_asked(const struct member *m)
 void member_leave_new(struct member *m)
 {
 	m->departure = must(calloc(1, sizeof(*m->departure)));
-	peer_handle(m->peers, "member.leave", handle_leave, m);
+	peer_register_handler(m->peers, "member.leave", handle_leave, m);
 }

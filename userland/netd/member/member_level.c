@@ -37,7 +37,7 @@ static unsigned int recorded_level(struct member *m, uint64_t raft_id)
 	return member_conf_uint(m, level_key(key, raft_id), LEVEL_0_2);
 }
 
-unsigned int member_level(struct member *m, uint32_t node)
+unsigned int member_node_level(struct member *m, uint32_t node)
 {
 	const struct node_info *info = nodes_get(m->nodes, node);
 
@@ -51,7 +51,7 @@ static const struct kddm_type *table_above(struct member *m, unsigned int level)
 	uint16_t id = 0;
 
 	while ((set = kddm_set_at(m->kddm, &id)))
-		if (kddm_set_type(set)->level > level && kddm_count(set))
+		if (kddm_set_type(set)->level > level && kddm_count_objects(set))
 			return kddm_set_type(set);
 	return NULL;
 }
@@ -98,13 +98,13 @@ static bool has_returned(struct member *m, uint64_t raft_id)
 {
 	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
 
-	return info && info->state == NODE_UP && member_leased(m) &&
+	return info && info->state == NODE_UP && member_holds_lease(m) &&
 	       recorded_level(m, raft_id) >= member_protocol_min;
 }
 
 void member_level_tick(struct member *m)
 {
-	if (!member_ready(m))
+	if (!member_is_ready(m))
 		return;
 	if (recorded_level(m, m->id.raft_id) != member_protocol &&
 	    retry_step(&m->levels->publish, PUBLISH_MS, member_now_ms()) == RETRY_TRY)
@@ -128,7 +128,7 @@ void member_level_mismatch(struct member *m, json_t *hello)
 		 field_text(hello, "address"), field_int(hello, "v") < member_protocol ? "old" : "new");
 }
 
-bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose)
+bool member_level_refuse_old_node(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose)
 {
 	unsigned int level = (unsigned int)field_int(hello, "v");
 	uint64_t raft_id = member_hex_field(hello, "raft_id");
@@ -139,16 +139,16 @@ bool member_level_refuses(struct member *m, struct secure_conn *c, json_t *hello
 		snprintf(text, sizeof(text),
 			 "the cluster uses the table `%s`, which the connecting node's release does not know",
 			 table->name);
-		member_refuse(m, c, "upgrade the node", text);
+		member_refuse_peer(m, c, "upgrade the node", text);
 		return true;
 	}
-	if (raft_id && member_ready(m) && recorded_level(m, raft_id) != level &&
+	if (raft_id && member_is_ready(m) && recorded_level(m, raft_id) != level &&
 	    (nodes_by_raft_id(m->nodes, raft_id) || !strcmp(purpose, "join")))
 		record_level(m, raft_id, level);
 	return false;
 }
 
-const char *member_level_failure(const struct member *m, const char **remedy)
+const char *member_level_describe_failure(const struct member *m, const char **remedy)
 {
 	if (!m->levels->refused || !m->raft || kddm_raft_role(m->raft, m->levels->refused) < 0)
 		return NULL;

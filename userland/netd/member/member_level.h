@@ -14,11 +14,11 @@
 
 struct ctl_request;
 
-unsigned int member_level(struct member *m, uint32_t node);
+unsigned int member_node_level(struct member *m, uint32_t node);
 
 static inline bool member_has_level(struct member *m, uint32_t node, enum feature_level level)
 {
-	return member_level(m, node) >= level;
+	return member_node_level(m, node) >= level;
 }
 
 /* Covers every node that has not left. */

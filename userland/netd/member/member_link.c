@@ -63,22 +63,22 @@ bool member_log_once(struct member *m, const char *text)
 	return true;
 }
 
-void member_refuse(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
+void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
 	if (member_log_once(m, text))
-		log_warn("refused a connection from %s: %s; %s", secure_peer(c), text, remedy);
+		log_warn("refused a connection from %s: %s; %s", secure_peer_address(c), text, remedy);
 	secure_answer(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
 
-void member_refused(struct member *m, json_t *reply)
+void member_on_refused(struct member *m, json_t *reply)
 {
 	const char *error = field_string(reply, "error");
 	const char *remedy = field_string(reply, "remedy");
 
 	if (!error)
 		return;
-	member_generation_refused(m, reply);
-	member_clone_refused(m, reply);
+	member_generation_on_refused(m, reply);
+	member_clone_on_refused(m, reply);
 	if (member_log_once(m, error))
 		log_warn("another node refused this node's connection: %s; %s", error,
 			 remedy ? remedy : "see netd's log on that node");
@@ -89,7 +89,7 @@ const char *member_version_differs(json_t *hello)
 	static char text[128];
 	json_int_t v = field_int(hello, "v");
 
-	if (member_version_common(hello))
+	if (member_common_version(hello))
 		return "";
 	snprintf(text, sizeof(text),
 		 "the contacted node supports protocol %u to %u, the connecting node %lld to %lld",
@@ -106,7 +106,7 @@ static bool is_former_member(struct member *m, uint64_t raft_id)
 {
 	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
 
-	if (kddm_raft_role(m->raft, raft_id) >= 0 || !member_ready(m))
+	if (kddm_raft_role(m->raft, raft_id) >= 0 || !member_is_ready(m))
 		return false;
 	return !info || info->state == NODE_LEFT;
 }
@@ -119,11 +119,12 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 	 * A stream to the bulk address ("to") comes from another address of its node, which the clone check would
 	 * suspect. The request that it belongs to has already arrived over a checked link.
 	 */
-	if (!json_object_get(hello, "to") && member_clone_differs(m, c, hello))
+	if (!json_object_get(hello, "to") && member_refuse_if_clone(m, c, hello))
 		return;
 	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {
-		member_raft_hello(m, c, member_hex_field(hello, "raft_id"), field_string(hello, "address"));
+		member_raft_handle_hello(m, c, member_hex_field(hello, "raft_id"),
+					 field_string(hello, "address"));
 		return;
 	}
 	if (is_former_member(m, member_hex_field(hello, "raft_id"))) {
@@ -132,13 +133,13 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 		return;
 	}
 	if (!strcmp(purpose, "key"))
-		member_hello_key(m, c);
+		member_handle_key_hello(m, c);
 	else if (!strcmp(purpose, "generation")) /* a probe, and the generations match */
-		member_clone_answer(m, c);
+		member_answer_clone_check(m, c);
 	else if (!strcmp(purpose, "peer"))
-		peers_hello_link(m->peers, c, from);
+		peers_accept_link_hello(m->peers, c, from);
 	else if (!strcmp(purpose, "stream"))
-		peers_hello_stream(m->peers, c, from, hello);
+		peers_accept_stream_hello(m->peers, c, from, hello);
 	else
 		secure_refuse(c, 1, "run the same version on all nodes",
 			      "unknown connection purpose in the hello message");
@@ -155,10 +156,10 @@ static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 	generation_unpack(hello, &theirs);
 	if (generation_compare(&theirs, &m->id.generation) != GENERATION_OTHER ||
 	    !member_generation_differs(m, c, hello))
-		member_hello_join(m, c, hello);
+		member_handle_join_hello(m, c, hello);
 }
 
-void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
+void member_handle_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
 	const char *purpose = field_string(hello, "purpose");
 	const char *cluster = field_string(hello, "cluster");
@@ -167,12 +168,12 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 	if (!purpose || *member_version_differs(hello)) {
 		if (purpose)
 			member_level_mismatch(m, hello);
-		member_refuse(m, c, MEMBER_VERSION_REMEDY,
-			      purpose ? member_version_differs(hello)
-				      : "the hello message has no purpose field");
+		member_refuse_peer(m, c, MEMBER_VERSION_REMEDY,
+				   purpose ? member_version_differs(hello)
+					   : "the hello message has no purpose field");
 		return;
 	}
-	if (member_stops(m) || !member_runs(m)) {
+	if (member_is_stopping(m) || !member_is_running(m)) {
 		secure_refuse(c, 1, "try again later", "the contacted node is shutting down");
 		return;
 	}
@@ -180,11 +181,11 @@ void member_hello(void *arg, struct secure_conn *c, const char *identity, json_t
 		secure_refuse(c, 1, "check the address", "that node belongs to another cluster");
 		return;
 	}
-	if (member_level_refuses(m, c, hello, purpose))
+	if (member_level_refuse_old_node(m, c, hello, purpose))
 		return;
 	/* A token only authorizes joining, not any other member traffic. */
 	if (!strcmp(purpose, "query"))
-		member_hello_query(m, c, identity, hello);
+		member_handle_query_hello(m, c, identity, hello);
 	else if (!strcmp(purpose, "join"))
 		hello_join(m, c, hello);
 	else if (member_is_token(identity) && !m->insecure)
@@ -227,19 +228,20 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 	if (!m->raft)
 		return;
 	if (type == PEER_KDDM_REQUESTS) {
-		member_raft_prefer(m, from);
-		member_lead_asked(m, from);
+		member_raft_prioritize_node(m, from);
+		member_leader_on_node_waiting(m, from);
 		if (member_is_leader(m) && kddm_receive(m->kddm, from, data, len) < 0)
-			peers_complain(m->peers, from,
-				       "sent malformed requests; check that it runs a compatible version");
+			peers_log_complaint(
+				m->peers, from,
+				"sent malformed requests; check that it runs a compatible version");
 	} else if (type == PEER_ASK_APPLIED && word) {
-		kddm_asked_applied(m->kddm, from, *word, id);
+		kddm_on_applied_request(m->kddm, from, *word, id);
 	} else if (type == PEER_STORED && word) {
 		handle_leader_stored(m, from, *word, id);
 	} else if (type == PEER_TELL_APPLIED) {
-		kddm_told_applied(m->kddm, from, id);
+		kddm_on_applied_report(m->kddm, from, id);
 	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew)) {
-		member_lead_renew(m, from, data);
+		member_leader_renew_lease(m, from, data);
 		member_lease_renew_early(m);
 	} else if (type == PEER_LEASE_GRANT && len == sizeof(struct lease_grant)) {
 		member_take_grant(m, data);
@@ -247,7 +249,7 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		answer_round(m, from, id);
 		member_lease_renew_early(m);
 	} else if (type == PEER_ROUND_ACK && word) {
-		member_lead_ack(m, from, id, *word);
+		member_leader_handle_ack(m, from, id, *word);
 	}
 }
 
@@ -255,15 +257,15 @@ static void on_link(void *arg, uint32_t node, bool up)
 {
 	struct member *m = arg;
 
-	if (up && node == member_leader(m))
+	if (up && node == member_get_leader(m))
 		kddm_resend(m->kddm);
 }
 
 static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
 	if (field_int(reply, "code") == 4)
-		member_leave_confirmed(arg);
-	member_refused(arg, reply);
+		member_leave_on_confirmed(arg);
+	member_on_refused(arg, reply);
 }
 
 int member_link_new(struct member *m)

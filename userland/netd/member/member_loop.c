@@ -51,12 +51,12 @@ static void drop_links(struct member *m)
 	l->drops = false;
 	for (uint32_t i = 1; i <= NODES_MAX; i++) {
 		if (l->drop[i])
-			peers_drop(m->peers, i);
+			peers_drop_link(m->peers, i);
 		l->drop[i] = false;
 	}
 }
 
-void member_drop(struct member *m, uint32_t node)
+void member_drop_peer(struct member *m, uint32_t node)
 {
 	m->loop->drop[node] = m->loop->drops = true;
 }
@@ -67,10 +67,10 @@ static void on_check(uv_check_t *h)
 
 	drop_links(m);
 	if (m->raft) {
-		member_lead_check(m);
+		member_leader_check_nodes(m);
 		member_self_check(m);
 	}
-	kddm_reap(m->kddm);
+	kddm_run_done_callbacks(m->kddm);
 }
 
 /* A stalled netd cannot renew its lease. Log the stall to explain a lost lease. */
@@ -104,7 +104,8 @@ static bool is_idle(struct member *m)
 	}
 	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_status(m) == MEMBER_LIVE &&
 	       member_lease_ms(m) >= LEASE_MS_DEFAULT && election_ms(m) >= 3 * IDLE_TICK_MS &&
-	       beat_shortest_ms() >= IDLE_TICK_MS && !(member_is_leader(m) && member_lead_misses_any(m));
+	       beat_shortest_ms() >= IDLE_TICK_MS &&
+	       !(member_is_leader(m) && member_leader_misses_any_node(m));
 }
 
 /* Advances the pace, and returns the time until the next tick. */
@@ -141,10 +142,10 @@ static void on_tick(uv_timer_t *t)
 		member_self_tick(m);
 	}
 	if (m->raft)
-		member_lead_tick(m);
+		member_leader_tick(m);
 	member_level_tick(m);
 	member_known_tick(m);
-	member_rotate_tick(m);
+	member_key_rotation_tick(m);
 	member_update_status(m);
 	member_job_tick(m);
 	member_generation_tick(m);
@@ -169,10 +170,10 @@ static void on_gather_expired(uv_timer_t *t)
 
 	m->loop->gather = GATHER_EXPIRED;
 	if (m->raft)
-		member_lead_check(m);
+		member_leader_check_nodes(m);
 }
 
-bool member_loop_gathers(struct member *m, bool more)
+bool member_loop_is_batching(struct member *m, bool more)
 {
 	struct member_loop *l = m->loop;
 
@@ -192,11 +193,11 @@ static void on_prepare(uv_prepare_t *h)
 
 	if (m->raft)
 		kddm_raft_settle(m->raft);
-	kddm_reap(m->kddm);
+	kddm_run_done_callbacks(m->kddm);
 	if (m->raft)
 		kddm_flush(m->kddm);
 	if (m->raft && member_is_leader(m))
-		member_lead_stored(m);
+		member_leader_notify_stored(m);
 	member_raft_flush(m);
 	peers_flush(m->peers);
 }

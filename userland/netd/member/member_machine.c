@@ -95,7 +95,7 @@ int member_set_name(struct member *m, const char *name)
 		host[strcspn(host, ".")] = 0;
 		name = host;
 	}
-	if (!nodes_name_valid(name)) {
+	if (!nodes_name_is_valid(name)) {
 		member_job_fail(m, 2, "use at most 63 letters, digits, '-', '.' and '_'",
 				"\"%s\" is not a valid node name", name);
 		return -EINVAL;
@@ -141,7 +141,7 @@ int member_choose_transport(struct member *m, const struct member_machine *machi
 	bool bearer = machine->bearer && machine->bearer[0];
 
 	if (!strcmp(want, "auto"))
-		want = bearer && transport_tipc_available() ? "tipc" : "tcp";
+		want = bearer && transport_tipc_is_available() ? "tipc" : "tcp";
 	if (strcmp(want, "tcp") && strcmp(want, "tipc")) {
 		member_job_fail(m, 2, "use tcp, tipc or auto", "unknown transport \"%s\"", want);
 		return -EINVAL;
@@ -159,7 +159,7 @@ int member_prepare_raft_dir(struct member *m)
 		return r;
 	}
 	if (!strcmp(m->id.transport, "tipc")) {
-		if (!transport_tipc_available()) {
+		if (!transport_tipc_is_available()) {
 			member_job_fail(m, 1, "run `modprobe tipc`",
 					"this cluster uses TIPC, but the kernel has no TIPC support");
 			return -EAFNOSUPPORT;

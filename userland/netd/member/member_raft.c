@@ -83,7 +83,7 @@ static void link_free(struct raft_link *l)
 static void link_end(struct raft_link *l)
 {
 	if (l->conn && l->up)
-		secure_end(l->conn);
+		secure_close_after_flush(l->conn);
 	else if (l->conn)
 		secure_cancel(l->conn);
 	link_free(l);
@@ -120,7 +120,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	const struct secure_stream stream = {.data = link_data, .closed = link_closed, .arg = l};
 
 	if (status == -EREMOTEIO)
-		member_refused(l->m, reply);
+		member_on_refused(l->m, reply);
 	if (!status)
 		status = secure_stream_begin(l->conn, &stream);
 	if (status) {
@@ -168,7 +168,7 @@ void member_raft_send(struct member *m, const struct raft_message *message)
 	struct raft_link *l = link_get(m, message->server_id, message->server_address);
 	size_t begin = l->out.len;
 
-	if (begin + (l->up ? secure_queued(l->conn) : 0) > QUEUE_MAX)
+	if (begin + (l->up ? secure_queued_bytes(l->conn) : 0) > QUEUE_MAX)
 		return;
 	if (kddm_message_encode(&l->out, message))
 		l->last = begin;
@@ -176,7 +176,7 @@ void member_raft_send(struct member *m, const struct raft_message *message)
 		link_connect(l);
 }
 
-void member_raft_prefer(struct member *m, uint32_t node)
+void member_raft_prioritize_node(struct member *m, uint32_t node)
 {
 	const struct node_info *info = nodes_get(m->nodes, node);
 	struct raft_link **at = &m->wires->links, *l;
@@ -225,7 +225,7 @@ static void source_closed(void *arg)
 
 static void source_end(struct raft_source *s)
 {
-	secure_end(s->conn);
+	secure_close_after_flush(s->conn);
 	source_closed(s);
 }
 
@@ -255,7 +255,7 @@ static void source_data(void *arg, const void *data, size_t len)
 	if (s->gone) {
 		source_free(s);
 	} else if (r < 0) {
-		secure_complain(s->conn, "sent an invalid Raft message; connection closed");
+		secure_log_complaint(s->conn, "sent an invalid Raft message; connection closed");
 		source_end(s);
 	}
 }
@@ -280,7 +280,7 @@ static void evict_oldest_source(struct member *m, uint64_t id)
 		source_end(last);
 }
 
-void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address)
+void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address)
 {
 	struct secure_stream stream = {.data = source_data, .closed = source_closed};
 	struct raft_source *s;
@@ -304,7 +304,7 @@ void member_raft_hello(struct member *m, struct secure_conn *c, uint64_t id, con
 	m->wires->sources = s;
 }
 
-bool member_raft_linked(const struct member *m, uint64_t id)
+bool member_raft_has_inbound_link(const struct member *m, uint64_t id)
 {
 	for (const struct raft_source *s = m->wires->sources; s; s = s->next)
 		if (s->id == id)
@@ -341,7 +341,8 @@ void member_raft_tick(struct member *m)
 		next_source = s->next;
 		if (!kddm_message_is_begun(&s->reader) || now - s->heard_ms < PARTIAL_TIMEOUT_MS)
 			continue;
-		secure_complain(s->conn, "sent an incomplete Raft message and timed out; connection closed");
+		secure_log_complaint(s->conn,
+				     "sent an incomplete Raft message and timed out; connection closed");
 		source_end(s);
 	}
 }

@@ -119,7 +119,7 @@ static json_t *names(const struct recovery *r, bool answered)
 
 	for (size_t i = 0; i < r->n; i++)
 		if (r->of[i].answered == answered)
-			json_array_append_new(list, json_string(member_name(r->m, r->of[i].node)));
+			json_array_append_new(list, json_string(member_node_name(r->m, r->of[i].node)));
 	return list;
 }
 
@@ -132,7 +132,7 @@ static void report_risk(struct recovery *r)
 
 		if (!r->of[i].answered)
 			snprintf(text + len, sizeof(text) - len, "%s%s", len ? ", " : "",
-				 member_name(r->m, r->of[i].node));
+				 member_node_name(r->m, r->of[i].node));
 	}
 	fail(r, 1, "make sure that those nodes are off and stay off, then run `netctl recover --force` here",
 	     "this abandons %s: state that only they have is lost and their applications are "
@@ -176,7 +176,8 @@ static void evaluate_replies(struct recovery *r)
 		if (!r->of[i].leased)
 			continue;
 		fail(r, 1, "repair the network connection to that node; no rebuild is needed",
-		     "%s holds a lease, so the cluster still has a quorum", member_name(r->m, r->of[i].node));
+		     "%s holds a lease, so the cluster still has a quorum",
+		     member_node_name(r->m, r->of[i].node));
 		return;
 	}
 	if (here * 2 > all)
@@ -184,7 +185,7 @@ static void evaluate_replies(struct recovery *r)
 		     "%u of %u voters are reachable, which is a quorum", here, all);
 	else if (better)
 		fail(r, 1, "run `netctl recover` on that node",
-		     "%s has a newer copy of the log than this node", member_name(r->m, better->node));
+		     "%s has a newer copy of the log than this node", member_node_name(r->m, better->node));
 	else if (!r->force)
 		report_risk(r);
 	else
@@ -220,8 +221,8 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
 		return;
 	}
 	/* A non-voter starts no election, so it remembers a failed leader indefinitely. */
-	if (member_leased(m) || member_is_leader(m) ||
-	    (member_leader(m) && kddm_raft_leaderless_ms(m->raft) < member_lease_ms(m))) {
+	if (member_holds_lease(m) || member_is_leader(m) ||
+	    (member_get_leader(m) && kddm_raft_leaderless_ms(m->raft) < member_lease_ms(m))) {
 		fail(r, 1, "no rebuild is needed; see `netctl status`", "the cluster still has a quorum");
 		return;
 	}
@@ -254,7 +255,7 @@ static void handle_survivor(void *arg, uint32_t from, json_t *request, struct pe
 
 	peer_call_answer(call, json_pack("{sI sI sI sb}", "term", (json_int_t)copy.term, "last",
 					 (json_int_t)copy.last, "commit", (json_int_t)copy.commit, "leased",
-					 member_leased(m)));
+					 member_holds_lease(m)));
 }
 
 /* ---- the first leader of a generation ---- */
@@ -267,15 +268,15 @@ struct member_recovery {
 void member_recover_new(struct member *m)
 {
 	m->recovery = must(calloc(1, sizeof(*m->recovery)));
-	peer_handle(m->peers, "member.survivor", handle_survivor, m);
+	peer_register_handler(m->peers, "member.survivor", handle_survivor, m);
 }
 
-void member_recover_began(struct member *m)
+void member_on_recovery_begun(struct member *m)
 {
 	m->recovery->settles = true;
 }
 
-bool member_recover_settled(struct member *m)
+bool member_settle_recovery(struct member *m)
 {
 	const struct kddm_object *obj;
 	uint64_t now = member_now_ms();

@@ -86,7 +86,7 @@ static void end_connections(struct member *m)
 	struct member_rotating *s = m->rotating;
 
 	while (s->n_ended)
-		secure_end_key(m->secure, s->ended[--s->n_ended]);
+		secure_close_by_key(m->secure, s->ended[--s->n_ended]);
 	OPENSSL_cleanse(s->ended, sizeof(s->ended));
 }
 
@@ -103,7 +103,7 @@ static void retire_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
 		end_connections(m);
 	memcpy(s->ended[s->n_ended++], key, SECURE_KEY_BYTES);
 	s->ended_ms = member_now_ms();
-	peers_renew(m->peers);
+	peers_renew_links(m->peers);
 }
 
 /* Switch to a new key. On success (0), the key is on disk and in use. */
@@ -135,7 +135,7 @@ static void apply_key_entry(struct member *m)
 	uint8_t key[SECURE_KEY_BYTES];
 	struct entry e;
 
-	if (!member_ready(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
+	if (!member_is_ready(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
 		return;
 	if (!strcmp(e.name, m->keys.name)) { /* already in use, possibly installed manually */
 		if (m->keys.generation != e.generation)
@@ -285,7 +285,7 @@ void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn 
 		return;
 	}
 	apply_key_entry(m);
-	if (!member_ready(m) || m->rotating->rotation ||
+	if (!member_is_ready(m) || m->rotating->rotation ||
 	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
 		member_fail(done, arg, 1, "try again in a moment",
 			    "this node is still catching up or applying the previous rotation");
@@ -345,7 +345,7 @@ static void handle_key_reply(struct member *m, json_t *reply)
 	const char *text = field_string(reply, "key");
 	uint8_t key[SECURE_KEY_BYTES];
 
-	if (!text || strlen(text) != 2 * sizeof(key) || member_unhex(text, key, sizeof(key)) < 0)
+	if (!text || strlen(text) != 2 * sizeof(key) || member_decode_hex(text, key, sizeof(key)) < 0)
 		return;
 	m->rotating->refused = false;
 	if (memcmp(key, m->keys.key, sizeof(key)))
@@ -367,7 +367,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	if (!status)
 		handle_key_reply(m, reply);
 	if (status == -EREMOTEIO && field_int(reply, "code") == 4)
-		member_leave_confirmed(m);
+		member_leave_on_confirmed(m);
 	if (status != -EACCES)
 		return;
 	if (!s->refused)
@@ -380,7 +380,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 static void ask_for_key(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
-	struct secure_connect c = {.address = member_known(m, s->next), .done = on_key, .arg = m};
+	struct secure_connect c = {.address = member_known_address_at(m, s->next), .done = on_key, .arg = m};
 
 	s->next++;
 	c.hello = member_make_hello(m, "key");
@@ -394,25 +394,25 @@ static void check_key_outdated(struct member *m)
 	uint64_t now = member_now_ms();
 	bool old;
 
-	if (member_leased(m)) { /* a connected node learns of rotations from the log */
+	if (member_holds_lease(m)) { /* a connected node learns of rotations from the log */
 		s->alone_ms = now;
 		s->refused = false;
 		return;
 	}
-	if (!member_known(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
+	if (!member_known_address_at(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
 		return;
 	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
 	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
 		ask_for_key(m);
 }
 
-void member_rotate_unknown(struct member *m)
+void member_key_rotation_on_unknown_key(struct member *m)
 {
 	m->rotating->unknown_ms = member_now_ms();
 }
 
 /* Send the current key to a node that has authenticated with the current or the previous key. */
-void member_hello_key(struct member *m, struct secure_conn *c)
+void member_handle_key_hello(struct member *m, struct secure_conn *c)
 {
 	char key[2 * SECURE_KEY_BYTES + 1];
 
@@ -420,7 +420,7 @@ void member_hello_key(struct member *m, struct secure_conn *c)
 		secure_refuse(c, 1, "no action is needed", "this cluster is unencrypted and has no key");
 		return;
 	}
-	member_hex(m->keys.key, sizeof(m->keys.key), key);
+	member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
 	secure_answer(c, json_pack("{ss si sI}", "key", key, "generation", (int)m->keys.generation,
 				   "old_until_ms", (json_int_t)m->keys.old_until_ms));
 	OPENSSL_cleanse(key, sizeof(key));
@@ -428,23 +428,23 @@ void member_hello_key(struct member *m, struct secure_conn *c)
 
 /* ---- lifecycle ---- */
 
-void member_rotate_new(struct member *m)
+void member_key_rotation_new(struct member *m)
 {
 	m->rotating = must(calloc(1, sizeof(*m->rotating)));
-	peer_handle(m->peers, "member.key", handle_generation, m);
+	peer_register_handler(m->peers, "member.key", handle_generation, m);
 }
 
-void member_rotate_start(struct member *m)
+void member_key_rotation_start(struct member *m)
 {
 	memset(m->rotating, 0, sizeof(*m->rotating));
 	m->rotating->alone_ms = member_now_ms();
 }
 
-void member_rotate_tick(struct member *m)
+void member_key_rotation_tick(struct member *m)
 {
-	if (!member_runs(m))
+	if (!member_is_running(m))
 		return;
-	if (member_ready(m))
+	if (member_is_ready(m))
 		bearer_tolerance(m->bearer, member_setting_uint(m, "tolerance_ms"));
 	if (m->insecure)
 		return;
@@ -455,7 +455,7 @@ void member_rotate_tick(struct member *m)
 	check_key_outdated(m);
 }
 
-void member_rotate_stop(struct member *m)
+void member_key_rotation_stop(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 

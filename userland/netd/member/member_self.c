@@ -42,19 +42,19 @@ static void life_transition(struct member *m, enum member_life_event event)
 	m->own->life = (enum member_life)next;
 }
 
-bool member_ready(const struct member *m)
+bool member_is_ready(const struct member *m)
 {
 	return m->own->life == LIFE_ACTIVE;
 }
 
-const struct lease_holder *member_lease(const struct member *m)
+const struct lease_holder *member_get_lease(const struct member *m)
 {
 	return &m->own->holder;
 }
 
-bool member_leased(const struct member *m)
+bool member_holds_lease(const struct member *m)
 {
-	return lease_holder_valid(&m->own->holder, member_now_ns());
+	return lease_holder_is_valid(&m->own->holder, member_now_ns());
 }
 
 uint64_t member_lease_expiry_ns(const struct member *m)
@@ -64,7 +64,7 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 
 bool member_is_current(struct member *m)
 {
-	return member_status(m) == MEMBER_LIVE && member_leader(m) && !m->own->behind;
+	return member_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
 }
 
 void member_lease_renew(struct member *m)
@@ -72,13 +72,13 @@ void member_lease_renew(struct member *m)
 	m->own->holder.sent_ns = 0;
 }
 
-void member_lease_longer(struct member *m, unsigned int ms)
+void member_extend_lease(struct member *m, unsigned int ms)
 {
-	if (!member_stops(m))
+	if (!member_is_stopping(m))
 		m->own->holder.want_ms = ms;
 }
 
-void member_lease_last(struct member *m, unsigned int ms)
+void member_lease_cover_restart(struct member *m, unsigned int ms)
 {
 	m->own->holder.want_ms = ms;
 	member_lease_renew(m);
@@ -91,20 +91,20 @@ void member_lease_end(struct member *m)
 	m->own->silent_ns = member_now_ns();
 }
 
-uint32_t member_named(const struct member *m)
+uint32_t member_request_number(const struct member *m)
 {
 	return m->own->named;
 }
 
-void member_unname(struct member *m)
+void member_clear_request_number(struct member *m)
 {
-	kddm_identify(m->kddm, 0, 0);
+	kddm_set_identity(m->kddm, 0, 0);
 	m->own->named = KDDM_LEADER_UNNUMBERED;
 }
 
 /* ---- this node's entry ---- */
 
-const struct node_info *member_own(struct member *m)
+const struct node_info *member_own_node_info(struct member *m)
 {
 	return m->id.raft_id ? nodes_by_raft_id(m->nodes, m->id.raft_id) : NULL;
 }
@@ -112,7 +112,7 @@ const struct node_info *member_own(struct member *m)
 /* Until the state of the data path is known, keep NODE_SERVES as it was when netd started. */
 static uint8_t own_flags(struct member *m)
 {
-	const struct node_info *own = member_own(m);
+	const struct node_info *own = member_own_node_info(m);
 	bool serves = m->own->serving < 0 ? own && (own->flags & NODE_SERVES) : m->own->serving;
 
 	serves &= !m->own->behind;
@@ -124,7 +124,7 @@ void member_set_serving(struct member *m, bool serving)
 	m->own->serving = serving;
 }
 
-void member_fill_own(struct member *m, struct node_info *info)
+void member_fill_own_node_info(struct member *m, struct node_info *info)
 {
 	char host[64];
 
@@ -164,11 +164,11 @@ static void set_status(struct member *m, enum member_status status)
 static enum member_status compute_status(const struct member *m)
 {
 	const struct member_facts facts = {
-		.engine = member_engine(m),
+		.engine = member_engine_state(m),
 		.life = m->own->life,
-		.leased = member_leased(m),
-		.wants_out = member_leave_asked(m),
-		.out = member_left(m),
+		.leased = member_holds_lease(m),
+		.wants_out = member_leave_is_pending(m),
+		.out = member_has_left(m),
 	};
 
 	return member_status_next(m->own->status, &facts);
@@ -236,7 +236,7 @@ static void check_lagging(struct member *m)
 
 	if (applied >= owed)
 		m->own->owed_index = 0;
-	behind = member_ready(m) && m->own->owed_index && member_now_ms() - m->own->owed_ms >= BEHIND_MS;
+	behind = member_is_ready(m) && m->own->owed_index && member_now_ms() - m->own->owed_ms >= BEHIND_MS;
 	if (behind == m->own->behind)
 		return;
 	m->own->behind = behind;
@@ -261,12 +261,12 @@ static void note_leader_applied(struct member *m, const struct lease_grant *g)
 void member_take_grant(struct member *m, const struct lease_grant *g)
 {
 	note_leader_applied(m, g);
-	if (g->sent_ns <= m->own->silent_ns || !lease_holder_granted(&m->own->holder, g))
+	if (g->sent_ns <= m->own->silent_ns || !lease_holder_handle_grant(&m->own->holder, g))
 		return;
 	if (m->own->life == LIFE_COMES_UP)
 		m->own->ready_index = g->applied;
 	life_transition(m, LIFE_GRANTED);
-	if (member_ready(m))
+	if (member_is_ready(m))
 		m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
 	member_update_status(m);
 }
@@ -297,7 +297,7 @@ static void fence_self(struct member *m)
 {
 	log_err("%s was declared dead; releasing its resources and rejoining as a new incarnation",
 		m->id.name);
-	member_unname(m);
+	member_clear_request_number(m);
 	member_lease_end(m);
 	m->params.events->fenced(m->params.arg);
 	member_new_incarnation(m, true);
@@ -321,16 +321,16 @@ static void request_node_up(struct member *m)
 	char text[2 * sizeof(info) + 1];
 	json_t *request;
 
-	if ((!member_is_leader(m) && !member_leader(m)) ||
+	if ((!member_is_leader(m) && !member_get_leader(m)) ||
 	    retry_step(&m->own->up, UP_RETRY_MS, member_now_ms()) != RETRY_TRY)
 		return;
-	member_fill_own(m, &info);
+	member_fill_own_node_info(m, &info);
 	if (member_is_leader(m)) {
 		kddm_submit_node_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
 	} else {
-		member_hex(&info, sizeof(info), text);
+		member_encode_hex(&info, sizeof(info), text);
 		request = json_pack("{ss}", "info", text);
-		peer_call(m->peers, member_leader(m), "member.up", request, 2000, on_up_answer, m);
+		peer_call(m->peers, member_get_leader(m), "member.up", request, 2000, on_up_answer, m);
 		json_decref(request);
 	}
 }
@@ -356,7 +356,7 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct node_info info;
 
 	if (!member_is_leader(m) || !text || strlen(text) != 2 * sizeof(info) ||
-	    member_unhex(text, &info, sizeof(info)) < 0 || info.number != from) {
+	    member_decode_hex(text, &info, sizeof(info)) < 0 || info.number != from) {
 		peer_call_answer(call,
 				 json_pack("{ss si ss}", "error", "the contacted node is not the leader",
 					   "code", 1, "remedy", "the request is retried automatically"));
@@ -374,17 +374,17 @@ static void renew_lease(struct member *m, uint64_t early_ms)
 	uint64_t now = member_now_ns();
 	struct lease_renew r;
 
-	if (!lease_holder_due(&m->own->holder, now + early_ms * 1000000, member_lease_ms(m)) ||
-	    (!member_is_leader(m) && !member_leader(m)))
+	if (!lease_holder_renewal_is_due(&m->own->holder, now + early_ms * 1000000, member_lease_ms(m)) ||
+	    (!member_is_leader(m) && !member_get_leader(m)))
 		return;
 	r = lease_holder_renew(&m->own->holder, now);
 	r.applied = kddm_fsm_of(m->kddm)->index;
 	r.term = kddm_raft_term(m->raft);
-	r.flags = LEASE_STORED | (member_stops(m) ? 0 : LEASE_HERE) |
-		  (member_ready(m) && (m->own->serving > 0 || m->id.witness) ? LEASE_SETTLED : 0);
+	r.flags = LEASE_STORED | (member_is_stopping(m) ? 0 : LEASE_HERE) |
+		  (member_is_ready(m) && (m->own->serving > 0 || m->id.witness) ? LEASE_SETTLED : 0);
 	if (member_is_leader(m))
-		member_lead_renew(m, m->self, &r);
-	else if (peers_send(m->peers, member_leader(m), PEER_LEASE_RENEW, 0, &r, sizeof(r)) < 0)
+		member_leader_renew_lease(m, m->self, &r);
+	else if (peers_send(m->peers, member_get_leader(m), PEER_LEASE_RENEW, 0, &r, sizeof(r)) < 0)
 		member_lease_renew(m);
 }
 
@@ -403,14 +403,14 @@ void member_lease_renew_early(struct member *m)
 
 void member_self_tick(struct member *m)
 {
-	const struct node_info *own = member_own(m);
+	const struct node_info *own = member_own_node_info(m);
 
 	m->own->renews = false;
 	if (!own)
 		return;
 	if (own->number != m->self) {
 		m->self = own->number;
-		peers_identify(m->peers, m->self);
+		peers_set_identity(m->peers, m->self);
 	}
 	if (own->state == NODE_LEFT) {
 		member_leave_progress(m);
@@ -421,20 +421,20 @@ void member_self_tick(struct member *m)
 		return;
 	}
 	if (own->state != NODE_UP || own->incarnation != m->incarnation) {
-		if (!member_leave_asked(m))
+		if (!member_leave_is_pending(m))
 			request_node_up(m);
 		return;
 	}
 	m->own->named = m->self;
 	m->own->up_refused[0] = 0;
-	kddm_identify(m->kddm, m->self, m->incarnation);
-	m->own->renews = !member_leave_asked(m);
+	kddm_set_identity(m->kddm, m->self, m->incarnation);
+	m->own->renews = !member_leave_is_pending(m);
 	if (m->own->renews)
 		renew_lease(m, MEMBER_TICK_MS); /* the next tick may be late */
 	else
 		member_lease_end(m);
 	member_self_check(m);
-	if (member_ready(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
+	if (member_is_ready(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
 		request_node_up(m); /* publishes the changed flag */
 }
 
@@ -449,5 +449,5 @@ void member_self_new(struct member *m)
 {
 	m->own = must(calloc(1, sizeof(*m->own)));
 	m->own->serving = -1;
-	peer_handle(m->peers, "member.up", handle_up, m);
+	peer_register_handler(m->peers, "member.up", handle_up, m);
 }

@@ -16,7 +16,7 @@ static void format_tag(char *to, const struct node_info *info)
 
 static bool read_mark(struct member *m, char mark[MARK_SIZE])
 {
-	return member_conf(m, MEMBER_SHUTDOWN_KEY, mark, MARK_SIZE) && strcmp(mark, OFF);
+	return member_get_setting(m, MEMBER_SHUTDOWN_KEY, mark, MARK_SIZE) && strcmp(mark, OFF);
 }
 
 bool member_is_shut_down(struct member *m)
@@ -38,8 +38,8 @@ void member_set_shutdown(struct member *m, bool on, member_done_fn *done, void *
 {
 	char mark[MARK_SIZE] = "";
 
-	member_each(m, add_node, mark);
-	member_conf_set(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, done, arg);
+	member_for_each_node(m, add_node, mark);
+	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, done, arg);
 }
 
 bool member_shutdown_is_over(struct member *m)
@@ -51,7 +51,7 @@ bool member_shutdown_is_over(struct member *m)
 
 	if (!read_mark(m, mark))
 		return false;
-	kddm_for_each(kddm_set_by_id(member_kddm(m), NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_set_by_id(member_get_tables(m), NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 

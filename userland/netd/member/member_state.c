@@ -34,7 +34,7 @@ uint64_t member_unix_ms(void)
 	return realtime_ms();
 }
 
-void member_hex(const void *data, size_t len, char *out)
+void member_encode_hex(const void *data, size_t len, char *out)
 {
 	const unsigned char *p = data;
 
@@ -43,7 +43,7 @@ void member_hex(const void *data, size_t len, char *out)
 	out[2 * len] = 0;
 }
 
-int member_unhex(const char *text, void *out, size_t len)
+int member_decode_hex(const char *text, void *out, size_t len)
 {
 	unsigned char *p = out;
 
@@ -114,7 +114,7 @@ int member_state_load(struct member *m)
 	id->recover = field_true(obj, "recover");
 	generation_unpack(obj, &id->generation);
 	json_decref(obj);
-	if (strlen(id->cluster) != 32 || !nodes_name_valid(id->name) || !id->address[0]) {
+	if (strlen(id->cluster) != 32 || !nodes_name_is_valid(id->name) || !id->address[0]) {
 		log_err("%s is damaged; remove it and join the cluster again", path);
 		return -EILSEQ;
 	}
@@ -218,7 +218,7 @@ int member_raft_dir(struct member *m, bool fresh)
 /* ---- unusable logs ---- */
 
 /* The log grows by whole segments, so the disk is full when less than one segment is free. */
-bool member_disk_full(struct member *m)
+bool member_disk_is_full(struct member *m)
 {
 	struct statvfs s;
 

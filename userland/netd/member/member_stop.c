@@ -23,19 +23,19 @@ void member_stop_new(struct member *m)
 	m->ending = must(calloc(1, sizeof(*m->ending)));
 }
 
-bool member_stops(const struct member *m)
+bool member_is_stopping(const struct member *m)
 {
 	return m->ending->step != STOP_NOT;
 }
 
-void member_stop_away(struct member *m)
+void member_on_peer_shutdown(struct member *m)
 {
 	m->ending->away_ms = member_now_ms();
 }
 
 static void on_loop_closed(struct member *m)
 {
-	kddm_reap(m->kddm); /* complete pending requests while all subsystems still exist */
+	kddm_run_done_callbacks(m->kddm); /* complete pending requests while all subsystems still exist */
 	m->ending->stopped(m->ending->arg);
 }
 
@@ -52,7 +52,7 @@ static bool is_leaderless(struct member *m, uint64_t now)
 {
 	struct member_ending *e = m->ending;
 
-	if (member_is_leader(m) || member_leader(m))
+	if (member_is_leader(m) || member_get_leader(m))
 		e->orphan_ms = 0;
 	else if (!e->orphan_ms)
 		e->orphan_ms = now;
@@ -72,10 +72,10 @@ static struct member_stop_facts gather_facts(struct member *m, uint64_t now)
 
 	return (struct member_stop_facts){
 		/* Wait so that nodes that stop at the same time can get their extended lease too. */
-		.held = announced && member_lease(m)->lease_ms >= e->hold_ms &&
+		.held = announced && member_get_lease(m)->lease_ms >= e->hold_ms &&
 			now - e->away_ms > TOGETHER_MS && !busy,
 		.alone = is_leaderless(m, now),
-		.handed_on = (!member_is_leader(m) || kddm_count(m->nodes) < 2) && !busy,
+		.handed_on = (!member_is_leader(m) || kddm_count_objects(m->nodes) < 2) && !busy,
 		.late = now >= e->deadline_ms,
 		.broken = m->raft && kddm_raft_broken(m->raft), /* see kddm_log.h */
 	};
@@ -96,7 +96,7 @@ static void enter_step(struct member *m, enum member_stop step, uint64_t now)
 	log_info("the lease is valid for another %lld ms", own_lease_left_ms(m));
 	m->ending->deadline_ms = now + STOP_TIMEOUT_MS / 3;
 	if (m->raft && member_is_leader(m))
-		member_hand_over(m);
+		member_hand_over_leadership(m);
 }
 
 void member_stop_tick(struct member *m)
@@ -105,7 +105,7 @@ void member_stop_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	enum member_stop next;
 
-	if (e->waits && member_engine(m) != ENGINE_STOPPING) {
+	if (e->waits && member_engine_state(m) != ENGINE_STOPPING) {
 		e->waits = false;
 		close_loop(m);
 	}
@@ -125,9 +125,9 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 	e->stopped = stopped;
 	e->arg = arg;
-	if (!member_runs(m)) {
+	if (!member_is_running(m)) {
 		e->step = STOP_HALTS;
-		e->waits = member_engine(m) == ENGINE_STOPPING;
+		e->waits = member_engine_state(m) == ENGINE_STOPPING;
 		if (!e->waits)
 			close_loop(m);
 	} else if (!planned || member_status(m) != MEMBER_LIVE) {
@@ -136,6 +136,6 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 		e->step = STOP_HOLDS;
 		e->deadline_ms = member_now_ms() + STOP_TIMEOUT_MS;
 		e->hold_ms = hold_ms;
-		member_lease_last(m, hold_ms);
+		member_lease_cover_restart(m, hold_ms);
 	}
 }

@@ -86,7 +86,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 	s->missing--;
 }
 
-void member_succession_ask(struct member *m, const uint32_t *voters, size_t n)
+void member_succession_request(struct member *m, const uint32_t *voters, size_t n)
 {
 	struct member_succession *s = m->succession;
 	json_t *request = json_pack("{sI}", "term", (json_int_t)kddm_raft_term(m->raft));
@@ -118,5 +118,5 @@ void member_succession_start(struct member *m)
 void member_succession_new(struct member *m)
 {
 	m->succession = must(calloc(1, sizeof(*m->succession)));
-	peer_handle(m->peers, "member.confirmed", handle_question, m);
+	peer_register_handler(m->peers, "member.confirmed", handle_question, m);
 }

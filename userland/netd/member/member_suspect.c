@@ -27,7 +27,7 @@ static void on_topology(void *arg, uint32_t instance, bool there)
 			continue;
 		if (info->state == NODE_UP && !there && !m->suspicion->gone[info->number]) {
 			log_info("%s is no longer reachable over TIPC", info->name);
-			member_drop(m, info->number);
+			member_drop_peer(m, info->number);
 		}
 		m->suspicion->gone[info->number] = !there;
 	}
@@ -56,7 +56,7 @@ void member_suspect_stop(struct member *m)
 	m->suspicion->topology = NULL;
 }
 
-int member_suspected(struct member *m, const struct node_info *info)
+int member_node_is_suspected(struct member *m, const struct node_info *info)
 {
 	if (info->state != NODE_UP || info->number == m->self)
 		return 0;
@@ -64,5 +64,5 @@ int member_suspected(struct member *m, const struct node_info *info)
 		return 1;
 	if (!member_is_leader(m))
 		return m->suspicion->topology ? 0 : -1;
-	return member_lead_misses(m, info);
+	return member_leader_misses_node(m, info);
 }

@@ -63,7 +63,7 @@ static void change_configuration(struct member *m)
 	size_t n;
 	int r = 0;
 
-	if (m->voters->changing || !member_lead_caught_up(m)) /* `nodes` may lag the configuration */
+	if (m->voters->changing || !member_leader_is_caught_up(m)) /* `nodes` may lag the configuration */
 		return;
 	n = list_servers(m, servers);
 	c = member_next_change(m->nodes, servers, n, m->id.raft_id, member_setting_uint(m, "voters"));
@@ -84,7 +84,7 @@ static void on_handed_over(void *arg, int status)
 {
 }
 
-void member_hand_over(struct member *m)
+void member_hand_over_leadership(struct member *m)
 {
 	kddm_raft_transfer(m->raft, on_handed_over, m);
 }
@@ -101,7 +101,7 @@ static bool another_could_lead(struct member *m)
 		other |= info->raft_id != m->id.raft_id && info->state == NODE_UP &&
 			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) && !member_never_votes(info->raft_id) &&
 			 kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER &&
-			 member_lead_hears(m, info->number);
+			 member_leader_hears_node(m, info->number);
 	}
 	return other;
 }
@@ -112,13 +112,13 @@ bool member_yield_leadership(struct member *m)
 		return false;
 	if (!m->voters->changing &&
 	    retry_step(&m->voters->hand_over, HAND_OVER_MS, member_now_ms()) == RETRY_TRY)
-		member_hand_over(m);
+		member_hand_over_leadership(m);
 	return true;
 }
 
 void member_voters_tick(struct member *m)
 {
-	if (member_recover_settled(m))
+	if (member_settle_recovery(m))
 		change_configuration(m);
 	if (m->id.witness || m->id.no_vote) /* these lead only while no other node can */
 		member_yield_leadership(m);

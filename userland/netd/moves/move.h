@@ -58,19 +58,19 @@ int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum
 		     const char *reason);
 /*
  * Add port updates to a batch. move_ports_hold() puts the application's local ports on hold for `dst`.
- * move_ports_give() assigns its held ports to `node`.
+ * move_ports_transfer() assigns its held ports to `node`.
  */
 int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
-int move_ports_give(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
+int move_ports_transfer(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
 /*
  * True if the application has a local port that is not on hold, because it was opened after the hold began.
  */
-bool move_ports_unheld(struct netd *n, const char *app);
+bool move_has_unheld_ports(struct netd *n, const char *app);
 /*
  * Add updates that take back the ports and the name that the switchover gave to `from`. The copy on that
  * node must never have run.
  */
-int move_take_back(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid);
+int move_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid);
 /*
  * Add an update of the application's state to a batch. A `pid` of 0 leaves the PID unchanged. Returns
  * -ESTALE if `node` no longer owns the name.
@@ -106,36 +106,36 @@ int move_cancel_start(struct netd *n);
 
 /* move_source.c */
 void move_source_record_changed(struct netd *n, const char *app, const struct move_value *m);
-void move_source_removed(struct netd *n, const char *app, const struct move_value *m);
+void move_source_on_record_removed(struct netd *n, const char *app, const struct move_value *m);
 void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m);
 /* Finish all outgoing migrations whose records were removed without a notification. */
-void move_sources_unrecorded(struct netd *n);
+void move_finish_unrecorded_sources(struct netd *n);
 /*
  * The application exited. Pending requests to its supervisor may go unanswered until the supervisor exits
  * too.
  */
-void move_source_exited(struct netd *n, const char *app);
-void move_source_supervisor_gone(struct netd *n, const char *app);
+void move_source_on_app_exited(struct netd *n, const char *app);
+void move_source_on_supervisor_gone(struct netd *n, const char *app);
 
 /* move_target.c */
 int move_target_start(struct netd *n);
-void move_target_record(struct netd *n, const char *app, const struct move_value *m);
-void move_target_removed(struct netd *n, const char *app, const struct move_value *m);
+void move_target_on_record_changed(struct netd *n, const char *app, const struct move_value *m);
+void move_target_on_record_removed(struct netd *n, const char *app, const struct move_value *m);
 void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m);
 /* Finish all incoming migrations whose records were removed without a notification. */
-void move_targets_unrecorded(struct netd *n);
+void move_finish_unrecorded_targets(struct netd *n);
 /* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */
-bool move_target_supervisor_ready(struct netd *n, const char *app);
+bool move_target_on_supervisor_ready(struct netd *n, const char *app);
 /* CRIU has started on this node and is waiting for the images. */
-void move_target_restorer(struct netd *n, const char *app);
+void move_target_on_criu_waiting(struct netd *n, const char *app);
 /*
  * The restored copy died before it ran, whichever request was pending. The source resumes its own copy,
  * taking the application back if necessary.
  */
-void move_target_unrestored(struct netd *n, const char *app, const char *why);
+void move_target_on_restored_copy_died(struct netd *n, const char *app, const char *why);
 /* The application exited. It may have run, if it had already been told to resume. */
-void move_target_exited(struct netd *n, const char *app);
-void move_target_supervisor_gone(struct netd *n, const char *app);
+void move_target_on_app_exited(struct netd *n, const char *app);
+void move_target_on_supervisor_gone(struct netd *n, const char *app);
 
 /* move_stdio.c: relays stdio and signals between a supervisor and its migrated application */
 int move_stdio_start(struct netd *n);
@@ -145,17 +145,17 @@ void move_stdio_connect(struct netd *n, const char *app);
  * Like move_stdio_connect(), for a node where the application has exited but its output and exit status may
  * still be pending.
  */
-void move_stdio_from(struct netd *n, const char *app, uint32_t node);
+void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node);
 /*
  * Either supervisor reported that the stdio stream is down. `place` names the node that the stream last
  * came from, or is NULL.
  */
-void move_stdio_lost(struct netd *n, const char *app, const char *place);
+void move_stdio_on_lost(struct netd *n, const char *app, const char *place);
 /*
  * The application now runs on this node. Redirect its output to the log if the node of its original
  * supervisor has failed.
  */
-void move_stdio_inherited(struct netd *n, const char *app);
+void move_stdio_redirect_here(struct netd *n, const char *app);
 void move_stdio_signal(struct netd *n, const char *app, int sig);
 
 #endif

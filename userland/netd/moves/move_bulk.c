@@ -61,7 +61,7 @@ int move_bulk_start(struct netd *n)
 				 "restart netd",
 				 strerror(-r));
 	}
-	return peer_handle(n->peers, "move-bulk", peer_bulk, n);
+	return peer_register_handler(n->peers, "move-bulk", peer_bulk, n);
 }
 
 /* ---- source ---- */
@@ -70,15 +70,15 @@ static bool ask_target(void *arg)
 {
 	struct move_source *s = arg;
 
-	return *own_address && steps_peer(&s->steps, s->dst, "move-bulk", json_object(), MOVE_PEER_MS);
+	return *own_address && steps_call_peer(&s->steps, s->dst, "move-bulk", json_object(), MOVE_PEER_MS);
 }
 
 static enum step_failure target_declined(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	snprintf(s->bulk.why, sizeof(s->bulk.why), "%s offers no bulk network: %s", move_source_target(s),
-		 answer_why(status, error));
+	snprintf(s->bulk.why, sizeof(s->bulk.why), "%s offers no bulk network: %s",
+		 move_source_target_name(s), answer_why(status, error));
 	return STEP_CONTINUES;
 }
 
@@ -93,7 +93,7 @@ static bool target_answered(void *arg, json_t *answer)
 	b->path = own_smc && field_true(answer, "smc") ? BULK_SMC : BULK_TCP;
 	if (b->path == BULK_TCP && !strcmp(s->netd->conf.bulk, "smc"))
 		snprintf(b->why, sizeof(b->why), "RDMA was not used: SMC is not enabled on %s",
-			 own_smc ? move_source_target(s) : "the source node");
+			 own_smc ? move_source_target_name(s) : "the source node");
 	return true;
 }
 
@@ -157,7 +157,8 @@ void move_bulk_show(const struct move_bulk *b, json_t *result)
 	json_object_set_new(result, "transport", json_string(b->transport));
 	json_object_set_new(result, "network", json_string(b->path == BULK_CLUSTER ? "cluster" : "bulk"));
 	if (*b->why)
-		move_refuse(json_object_get(result, "notes"), "",
-			    "check that network, its firewall, and the bulk keys in netd.conf on both nodes",
-			    b->why);
+		move_add_refusal(
+			json_object_get(result, "notes"), "",
+			"check that network, its firewall, and the bulk keys in netd.conf on both nodes",
+			b->why);
 }

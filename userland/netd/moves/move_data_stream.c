@@ -36,9 +36,10 @@ static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return s->data.used && move_steps_stream(s, "move-data",
-						 json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
-							   (json_int_t)s->id, "group", (json_int_t)s->id));
+	return s->data.used &&
+	       move_steps_open_stream(s, "move-data",
+				      json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
+						(json_int_t)s->id, "group", (json_int_t)s->id));
 }
 
 const struct step source_data_stream = {.begin = open_stream, .what = WHAT};
@@ -50,8 +51,9 @@ static bool hand_over(void *arg)
 
 	s->to_undo |= s->data.used;
 	return s->data.used &&
-	       steps_supervisor_fd(&s->steps, json_pack("{ss sb}", "op", "data-send", "verify", s->verifies),
-				   stream, SUPERVISOR_MS);
+	       steps_call_supervisor_with_fd(&s->steps,
+					     json_pack("{ss sb}", "op", "data-send", "verify", s->verifies),
+					     stream, SUPERVISOR_MS);
 }
 
 const struct step source_data_send = {.begin = hand_over, .what = WHAT};
@@ -61,8 +63,8 @@ static bool follow(void *arg)
 	struct move_source *s = arg;
 
 	return s->data.used &&
-	       steps_supervisor(&s->steps, json_pack("{ss sb}", "op", "data-round", "follow", 1),
-				MOVE_ROUND_MS);
+	       steps_call_supervisor(&s->steps, json_pack("{ss sb}", "op", "data-round", "follow", 1),
+				     MOVE_ROUND_MS);
 }
 
 static bool follows(void *arg, json_t *answer)

@@ -6,7 +6,7 @@
 
 /* ---- source ---- */
 
-bool source_transition_valid(enum source_state from, enum source_state to)
+bool source_transition_is_valid(enum source_state from, enum source_state to)
 {
 	static const unsigned int next[] = {
 		/*
@@ -27,7 +27,7 @@ bool source_transition_valid(enum source_state from, enum source_state to)
 	return next[from] & TO(to);
 }
 
-enum source_does source_does(enum move_step step, enum move_copy copy)
+enum source_does source_decide_action(enum move_step step, enum move_copy copy)
 {
 	static const enum source_does flipped[] = {
 		[COPY_AWAITED] = SOURCE_WAITS,
@@ -43,7 +43,7 @@ enum source_does source_does(enum move_step step, enum move_copy copy)
 
 /* ---- target ---- */
 
-bool target_transition_valid(enum target_state from, enum target_state to)
+bool target_transition_is_valid(enum target_state from, enum target_state to)
 {
 	static const unsigned int next[] = {
 		[TARGET_AWAITS] = TO(TARGET_ROUND) | TO(TARGET_RECEIVES) | TO(TARGET_DISCARDS),
@@ -73,7 +73,7 @@ bool target_is_active(enum target_state s)
 	return s <= TARGET_MAY_RUN;
 }
 
-enum target_does target_does(enum target_state s, enum move_step step)
+enum target_does target_decide_action(enum target_state s, enum move_step step)
 {
 	if (s != TARGET_SUSPENDED)
 		return TARGET_WAITS;
@@ -85,7 +85,7 @@ enum target_state target_abandon_state(enum target_state s)
 	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_HAS_TOKEN ? TARGET_UNDOES : TARGET_LOSES;
 }
 
-enum target_state target_found(enum supervisor_state k, enum move_step step)
+enum target_state target_state_after_restart(enum supervisor_state k, enum move_step step)
 {
 	switch (k) {
 	case SUPERVISOR_RESTORED:
@@ -100,7 +100,8 @@ enum target_state target_found(enum supervisor_state k, enum move_step step)
 
 /* ---- both sides, after netd restarts ---- */
 
-enum supervisor_does supervisor_does(enum supervisor_state k, bool undecided, bool ours, bool starting)
+enum supervisor_does supervisor_decide_action(enum supervisor_state k, bool undecided, bool ours,
+					      bool starting)
 {
 	static const struct {
 		enum supervisor_does ours, other;
@@ -109,8 +110,8 @@ enum supervisor_does supervisor_does(enum supervisor_state k, bool undecided, bo
 		/* it is waiting for the result of its name claim */
 		[SUPERVISOR_STARTING] = {SUPERVISOR_CONTINUES, SUPERVISOR_CONTINUES},
 		[SUPERVISOR_RUNNING] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
-		[SUPERVISOR_PAUSED] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
-		[SUPERVISOR_FROZEN] = {SUPERVISOR_THAWS, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_FROZEN_BY_USER] = {SUPERVISOR_CONTINUES, SUPERVISOR_DISCARDS},
+		[SUPERVISOR_DUMPED] = {SUPERVISOR_THAWS, SUPERVISOR_DISCARDS},
 		[SUPERVISOR_WAITING] = {SUPERVISOR_DISCARDS, SUPERVISOR_DISCARDS},
 		[SUPERVISOR_RESTORED] = {SUPERVISOR_RUNS, SUPERVISOR_DISCARDS},
 		/* left over from a finished migration back to this node */
@@ -119,7 +120,7 @@ enum supervisor_does supervisor_does(enum supervisor_state k, bool undecided, bo
 	};
 
 	if (undecided)
-		k = SUPERVISOR_FROZEN;
+		k = SUPERVISOR_DUMPED;
 	if (k == SUPERVISOR_RESTORED && starting)
 		return SUPERVISOR_DISCARDS;
 	return ours ? does[k].ours : does[k].other;

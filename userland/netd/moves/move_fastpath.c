@@ -122,7 +122,8 @@ static void first_test(uv_timer_t *timer)
 {
 	struct netd *n = timer->data;
 
-	if (!switched_off(n) && !member_witness(n->member, member_self(n->member)) && !has_passed(n))
+	if (!switched_off(n) && !member_node_is_witness(n->member, member_own_number(n->member)) &&
+	    !has_passed(n))
 		run_test(n, NULL);
 }
 
@@ -136,7 +137,7 @@ int move_fastpath_start(struct netd *n)
 	if (strcmp(when, "on-demand") != 0)
 		uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
 	uv_unref((uv_handle_t *)&timer);
-	return peer_handle(n->peers, "move-fastpath", peer_fastpath, n);
+	return peer_register_handler(n->peers, "move-fastpath", peer_fastpath, n);
 }
 
 /* ---- asking ---- */
@@ -156,7 +157,7 @@ static void finish_one(struct question *q)
 		return;
 	json_decref(q->checked);
 	free(q);
-	steps_answer(s, 0, NULL, NULL);
+	steps_resume_with_answer(s, 0, NULL, NULL);
 }
 
 static void on_answer(void *arg, int status, json_t *reply)
@@ -175,11 +176,11 @@ static void ask_node(void *arg, const struct member_node *node)
 	uint32_t id = node->info->number;
 	json_t *request;
 
-	if (member_witness(n->member, id) ||
-	    (q->target != MOVE_FASTPATH_ANY_NODE && id != q->target && id != member_self(n->member)))
+	if (member_node_is_witness(n->member, id) ||
+	    (q->target != MOVE_FASTPATH_ANY_NODE && id != q->target && id != member_own_number(n->member)))
 		return;
 	q->pending++;
-	if (!member_alive(n->member, id)) {
+	if (!member_node_is_alive(n->member, id)) {
 		on_answer(q, -1, NULL);
 		return;
 	}
@@ -188,7 +189,7 @@ static void ask_node(void *arg, const struct member_node *node)
 	json_decref(request);
 }
 
-bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target)
+bool move_fastpath_negotiate(struct steps *s, json_t *checked, uint32_t target)
 {
 	bool wanted = field_true(checked, "fastpath");
 	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;
@@ -198,7 +199,7 @@ bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target)
 		return false;
 	}
 	*q = (struct question){.steps = s, .checked = json_incref(checked), .target = target, .pending = 1};
-	member_each(s->netd->member, ask_node, q);
+	member_for_each_node(s->netd->member, ask_node, q);
 	finish_one(q);
 	return true;
 }

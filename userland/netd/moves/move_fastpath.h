@@ -28,7 +28,7 @@ int move_fastpath_start(struct netd *n);
  * true if the application has enough connections. The field is set to false unless all nodes agree, and the
  * step never fails.
  */
-bool move_fastpath_agree(struct steps *s, json_t *checked, uint32_t target);
+bool move_fastpath_negotiate(struct steps *s, json_t *checked, uint32_t target);
 
 /* Returns how many sockets the target should create before the freeze, as a borrowed value, or NULL. */
 static inline json_t *move_fastpath_sockets(json_t *checked)

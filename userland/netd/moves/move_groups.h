@@ -17,7 +17,7 @@ struct netd;
  */
 bool move_groups_joins(struct netd *n, const char *app);
 /*
- * On the target: returns why groups cannot be joined on the interface `on` (an entry of ckpt_files()), or
+ * On the target: returns why groups cannot be joined on the interface `on` (an entry of ckpt_list_needed_files()), or
  * NULL if they can.
  */
 const char *move_groups_refuse(json_t *on);

@@ -130,10 +130,10 @@ int move_images_keep_queued(const char *app)
 	return open_queued(app, NULL, O_RDONLY | O_CREAT);
 }
 
-void move_images_half_open(struct datapath *dp, const char *app)
+void move_images_save_half_open(struct datapath *dp, const char *app)
 {
 	size_t size = 0;
-	_free_ uint8_t *records = datapath_half_open(dp, app, &size);
+	_free_ uint8_t *records = datapath_list_half_open(dp, app, &size);
 	_close_ int fd = -1;
 
 	if (!size)
@@ -144,7 +144,7 @@ void move_images_half_open(struct datapath *dp, const char *app)
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
 }
 
-void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind)
+void move_images_reinject_queues(struct datapath *dp, const char *app, const char *images, int kind)
 {
 	_close_ int fd = open_queued(app, images, O_RDONLY);
 

@@ -18,13 +18,13 @@ void move_images_drop(uv_loop_t *loop, const char *app);
  * On the source, once the ports are on hold: save the incomplete TCP handshakes as the first records of the
  * image's queue file.
  */
-void move_images_half_open(struct datapath *dp, const char *app);
+void move_images_save_half_open(struct datapath *dp, const char *app);
 /*
  * Reinject the saved socket queues, if any, when the hold is released. `images` is the image directory, or
  * NULL for that of a migration. `kind` (lib/proto/queued.h) selects one record type, or all if 0. A rollback
  * on the source needs only the pending connections, which the dump had to remove from their listeners.
  */
-void move_images_queued(struct datapath *dp, const char *app, const char *images, int kind);
+void move_images_reinject_queues(struct datapath *dp, const char *app, const char *images, int kind);
 /*
  * When a rollback begins, the supervisor may not have saved the queues yet, or may already have deleted the images. The
  * source therefore opens the file before the dump, and reads it after the thaw. The fd is -1 on failure.

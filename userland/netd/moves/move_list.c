@@ -26,10 +26,10 @@ const char *move_step_name(unsigned int step)
 json_t *move_list_entry(struct netd *n, const char *app, const struct move_value *m)
 {
 	json_t *o = json_pack("{s:s s:s s:s s:s s:s}", "app", app, "step", move_step_name(m->step), "from",
-			      member_name(n->member, m->src), "to", member_name(n->member, m->dst), "reason",
-			      m->reason);
+			      member_node_name(n->member, m->src), "to", member_node_name(n->member, m->dst),
+			      "reason", m->reason);
 
-	ctl_time_set(o, "since", m->since_ms);
+	ctl_set_time_field(o, "since", m->since_ms);
 	json_object_set_new(o, "round", json_integer(m->round));
 	return o;
 }
@@ -38,7 +38,7 @@ json_t *move_list_entry(struct netd *n, const char *app, const struct move_value
 
 static json_t *check_entry(const struct move_source *s)
 {
-	const struct move_value m = {.src = (uint16_t)member_self(s->netd->member),
+	const struct move_value m = {.src = (uint16_t)member_own_number(s->netd->member),
 				     .dst = (uint16_t)s->dst,
 				     .since_ms = datapath_unix_ms() - (uv_hrtime() - s->t_start) / 1000000};
 	json_t *o = move_list_entry(s->netd, s->app, &m);
@@ -76,11 +76,11 @@ static void add_records(struct netd *n, json_t *list, json_t *answers)
 
 	kddm_for_each(n->sets.moves, obj)
 	{
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		object_read(obj, &m, sizeof(m));
 		entry = move_list_entry(n, app, &m);
-		progress =
-			json_object_get(json_object_get(answers, member_name(n->member, m.src)), "progress");
+		progress = json_object_get(json_object_get(answers, member_node_name(n->member, m.src)),
+					   "progress");
 		json_object_update_missing(entry, json_object_get(progress, app));
 		json_array_append_new(list, entry);
 	}
@@ -112,7 +112,7 @@ static void on_answers(void *arg, json_t *answers)
 		json_object_foreach(answers, node, answer)
 			add_checks(l->netd, list, json_object_get(answer, "checks"));
 	}
-	ctl_ok(l->request, list);
+	ctl_reply_ok(l->request, list);
 	free(l);
 }
 
@@ -135,5 +135,5 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 int move_list_start(struct netd *n)
 {
 	ctl_register(n->ctl, "moves", CTL_MEMBER, ctl_moves, n);
-	return peer_handle(n->peers, "move-checks", peer_checks, n);
+	return peer_register_handler(n->peers, "move-checks", peer_checks, n);
 }

@@ -27,9 +27,9 @@ static bool find_home(const struct move_source *s, char home[NODE_NAME_MAX], enu
 {
 	struct app_value v;
 
-	if (!objects_app(&s->netd->sets, s->app, &v, NULL))
+	if (!objects_read_app(&s->netd->sets, s->app, &v, NULL))
 		return false;
-	snprintf(home, NODE_NAME_MAX, "%s", app_home(s->netd, &v));
+	snprintf(home, NODE_NAME_MAX, "%s", app_home_node(s->netd, &v));
 	*mode = app_localhost_mode(s->netd, &v);
 	return true;
 }
@@ -44,10 +44,10 @@ static bool ask(struct move_source *s, uint32_t node)
 
 	if (localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
 		return false;
-	return steps_peer(&s->steps, node, SERVED_REQUEST,
-			  json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL, "target",
-				    move_source_target(s)),
-			  SERVED_MS);
+	return steps_call_peer(&s->steps, node, SERVED_REQUEST,
+			       json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL, "target",
+					 move_source_target_name(s)),
+			       SERVED_MS);
 }
 
 static enum step_failure on_other_failed(void *arg, int status, json_t *error)
@@ -74,7 +74,7 @@ static bool ask_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return json_object_get(s->localhost.target, "names") && ask(s, member_self(s->netd->member));
+	return json_object_get(s->localhost.target, "names") && ask(s, member_own_number(s->netd->member));
 }
 
 static bool on_source_reply(void *arg, json_t *answer)
@@ -93,13 +93,13 @@ static bool ask_home(void *arg)
 	struct member *m = s->netd->member;
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
-	uint32_t node = l->source && find_home(s, home, &mode) ? member_find(m, home) : 0;
+	uint32_t node = l->source && find_home(s, home, &mode) ? member_find_node(m, home) : 0;
 
-	if (node == s->dst || node == member_self(m)) {
+	if (node == s->dst || node == member_own_number(m)) {
 		l->home = json_incref(node == s->dst ? l->target : l->source);
 		return false;
 	}
-	return node && member_alive(m, node) && ask(s, node);
+	return node && member_node_is_alive(m, node) && ask(s, node);
 }
 
 static bool on_home_reply(void *arg, json_t *answer)
@@ -118,9 +118,9 @@ static bool ask_open(void *arg)
 	struct app_value v;
 
 	return s->localhost.source && json_array_size(json_object_get(s->checked, "parted")) &&
-	       objects_app(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
-	       steps_peer(&s->steps, member_self(s->netd->member), HELD_OPEN_REQUEST,
-			  json_pack("{ss}", "app", s->app), OPEN_MS);
+	       objects_read_app(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
+	       steps_call_peer(&s->steps, member_own_number(s->netd->member), HELD_OPEN_REQUEST,
+			       json_pack("{ss}", "app", s->app), OPEN_MS);
 }
 
 static bool on_open_reply(void *arg, json_t *answer)
@@ -134,7 +134,8 @@ const struct step source_localhost_open = {
 
 bool move_localhost_relays(const struct move_source *s)
 {
-	return localhost_mode(s->netd) == STREAMS_FOLLOW || served_relays(s->localhost.target);
+	return localhost_mode(s->netd) == STREAMS_FOLLOW ||
+	       served_node_relays_connections(s->localhost.target);
 }
 
 json_t *move_localhost_datagrams(const struct move_source *s)
@@ -169,7 +170,7 @@ void move_localhost_free(struct move_localhost *l)
 
 static bool await_streams(struct move_source *s, uint32_t node)
 {
-	return s->streams && steps_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
+	return s->streams && steps_call_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
 }
 
 /* The target goes first, so that both nodes start ssi-streams at the same time. */
@@ -186,7 +187,7 @@ static bool await_here(void *arg)
 {
 	struct move_source *s = arg;
 
-	return await_streams(s, member_self(s->netd->member));
+	return await_streams(s, member_own_number(s->netd->member));
 }
 
 /*
@@ -265,7 +266,7 @@ static uint32_t home_server(const struct move_source *s, const char *home, const
 		way = homes_route(s->netd, home, strchr(name, '/') ? IPPROTO_UDP : IPPROTO_TCP, port);
 	if (*way.app)
 		return way.node;
-	return serves(s->localhost.home, name) ? member_find(s->netd->member, home) : 0;
+	return serves(s->localhost.home, name) ? member_find_node(s->netd->member, home) : 0;
 }
 
 /* `changes` groups the names by the text of their note. */
@@ -273,8 +274,8 @@ static void compare(const struct move_source *s, const char *home, const char *n
 {
 	const struct move_localhost *l = &s->localhost;
 	struct member *m = s->netd->member;
-	uint32_t fallback = served_relays(l->target) ? home_server(s, home, name) : 0;
-	uint32_t before = serves(l->source, name) ? member_self(m) : fallback;
+	uint32_t fallback = served_node_relays_connections(l->target) ? home_server(s, home, name) : 0;
+	uint32_t before = serves(l->source, name) ? member_own_number(m) : fallback;
 	uint32_t after = serves(l->target, name) ? s->dst : fallback;
 	char reason[256];
 
@@ -282,16 +283,16 @@ static void compare(const struct move_source *s, const char *home, const char *n
 		after = fallback;
 	if (!before || before == after || is_per_node(s->netd, name))
 		return;
-	before = member_find(m, field_text(json_object_get(l->open, name), "node")) ?: before;
+	before = member_find_node(m, field_text(json_object_get(l->open, name), "node")) ?: before;
 	if (before == after)
 		return;
 	if (after)
 		snprintf(reason, sizeof(reason),
 			 "new connections reach the server on %s instead of the one on %s",
-			 member_name(m, after), member_name(m, before));
+			 member_node_name(m, after), member_node_name(m, before));
 	else
 		snprintf(reason, sizeof(reason), "new connections no longer reach the server on %s",
-			 member_name(m, before));
+			 member_node_name(m, before));
 	if (!json_object_get(changes, reason))
 		json_object_set_new(changes, reason, json_object());
 	json_object_set_new(json_object_get(changes, reason), name, json_true());

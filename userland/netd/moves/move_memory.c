@@ -43,7 +43,7 @@ static bool open_stream(void *arg)
 	hello = move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false);
 	json_object_set_new(hello, "forks_workers", json_boolean(s->workers.used));
 	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
-	return move_steps_stream(s, "move-memory", hello);
+	return move_steps_open_stream(s, "move-memory", hello);
 }
 
 const struct step source_memory_stream = {.begin = open_stream,
@@ -63,7 +63,7 @@ static bool track(void *arg)
 	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "same_kernel", json_boolean(s->workers.same_kernel));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
-	return steps_supervisor_fd(&s->steps, request, stream, MOVE_PEER_MS);
+	return steps_call_supervisor_with_fd(&s->steps, request, stream, MOVE_PEER_MS);
 }
 
 const struct step source_memory_track = {.begin = track, .what = "cannot track the application's memory"};

@@ -19,8 +19,8 @@ json_t *move_notice_request(struct netd *n, const char *what, uint32_t node, uns
 	unsigned int limit = member_conf_uint(n->member, "notice_ms", NOTICE_LIMIT_MS);
 
 	*timeout_ms = limit + SUPERVISOR_MS;
-	return json_pack("{ss ss ss si}", "op", "notice", "what", what, "node", member_name(n->member, node),
-			 "limit_ms", (int)limit);
+	return json_pack("{ss ss ss si}", "op", "notice", "what", what, "node",
+			 member_node_name(n->member, node), "limit_ms", (int)limit);
 }
 
 json_t *move_image_request(const char *op, const char *app)
@@ -37,7 +37,7 @@ int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum
 	const struct kddm_object *obj;
 	struct move_value m;
 
-	if (!objects_move(&n->sets, app, &m, &obj))
+	if (!objects_read_move(&n->sets, app, &m, &obj))
 		return -ENOENT;
 	m.step = step;
 	if (step == MOVE_PREPARED) /* rewritten when the ports are put on hold */
@@ -63,7 +63,7 @@ int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint3
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (err || !port_of(obj, app, &v) || v.node != member_self(n->member))
+		if (err || !port_of(obj, app, &v) || v.node != member_own_number(n->member))
 			continue;
 		v.state = PORT_HOLD;
 		v.flags &= (uint8_t)~PORT_TOLD;
@@ -73,20 +73,20 @@ int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint3
 	return err;
 }
 
-bool move_ports_unheld(struct netd *n, const char *app)
+bool move_has_unheld_ports(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_value v;
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (port_of(obj, app, &v) && v.node == member_self(n->member) && v.state != PORT_HOLD)
+		if (port_of(obj, app, &v) && v.node == member_own_number(n->member) && v.state != PORT_HOLD)
 			return true;
 	}
 	return false;
 }
 
-int move_ports_give(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node)
+int move_ports_transfer(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node)
 {
 	const struct kddm_object *obj;
 	struct port_value v;
@@ -103,14 +103,15 @@ int move_ports_give(struct kddm_batch *b, struct netd *n, const char *app, uint3
 			continue;
 		}
 		v.node = (uint16_t)node;
-		err = kddm_grab(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version, node);
+		err = kddm_grab_object(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version,
+				       node);
 	}
 	return err;
 }
 
-int move_take_back(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid)
+int move_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid)
 {
-	uint16_t self = (uint16_t)member_self(n->member);
+	uint16_t self = (uint16_t)member_own_number(n->member);
 	const struct kddm_object *obj;
 	struct port_value v;
 	struct app_value a;
@@ -121,14 +122,15 @@ int move_take_back(struct kddm_batch *b, struct netd *n, const char *app, uint32
 		if (err || !port_of(obj, app, &v) || v.state == PORT_HOLD || v.node != from)
 			continue;
 		v.node = self;
-		err = kddm_grab(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version, self);
+		err = kddm_grab_object(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version,
+				       self);
 	}
-	if (err || !objects_app(&n->sets, app, &a, &obj) || a.node != from)
+	if (err || !objects_read_app(&n->sets, app, &a, &obj) || a.node != from)
 		return err;
 	a.node = self;
 	a.pid = pid;
 	a.state = APP_RUNNING;
-	return kddm_grab(b, n->sets.apps, app, strlen(app), &a, sizeof(a), obj->version, self);
+	return kddm_grab_object(b, n->sets.apps, app, strlen(app), &a, sizeof(a), obj->version, self);
 }
 
 int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node, enum app_state state,
@@ -137,7 +139,7 @@ int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (!objects_app(&n->sets, app, &v, &obj))
+	if (!objects_read_app(&n->sets, app, &v, &obj))
 		return -ENOENT;
 	if (v.node != node)
 		return -ESTALE;
@@ -162,7 +164,7 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj;
 	struct move_value m;
 
-	if (!n->moves || !objects_move(&n->sets, r->app, &m, &obj) || m.id != r->id)
+	if (!n->moves || !objects_read_move(&n->sets, r->app, &m, &obj) || m.id != r->id)
 		return KDDM_NO_CHANGE;
 	return kddm_remove(b, n->sets.moves, r->app, strlen(r->app), obj->version);
 }
@@ -178,7 +180,7 @@ void move_record_remove(struct netd *n, const char *app)
 	struct removal *r;
 	struct move_value m;
 
-	if (!objects_move(&n->sets, app, &m, NULL) || !(r = calloc(1, sizeof(*r))))
+	if (!objects_read_move(&n->sets, app, &m, NULL) || !(r = calloc(1, sizeof(*r))))
 		return;
 	r->netd = n;
 	r->id = m.id;

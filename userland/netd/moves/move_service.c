@@ -25,7 +25,7 @@ static bool is_free(int family, const void *addr, socklen_t len)
 	return fd >= 0 && (bind(fd, addr, len) == 0 || errno == EADDRNOTAVAIL);
 }
 
-bool service_taken(const char *where)
+bool loopback_udp_port_is_taken(const char *where)
 {
 	struct sockaddr_in6 six = {.sin6_family = AF_INET6};
 	struct sockaddr_in in = {.sin_family = AF_INET};
@@ -49,8 +49,8 @@ static bool has_server_with_same_home(struct netd *n, const char *client, uint16
 {
 	struct app_value app;
 
-	return objects_app(&n->sets, client, &app, NULL) &&
-	       *homes_route(n, app_home(n, &app), IPPROTO_UDP, port).app;
+	return objects_read_app(&n->sets, client, &app, NULL) &&
+	       *homes_route(n, app_home_node(n, &app), IPPROTO_UDP, port).app;
 }
 
 static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, uint16_t port)
@@ -61,9 +61,10 @@ static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, 
 	       has_server_with_same_home(n, field_text(request, "app"), port);
 }
 
-void service_omit_relayed(struct netd *n, json_t *request)
+void loopback_omit_relayed_services(struct netd *n, json_t *request)
 {
-	const struct app_value app = {.modes = app_modes(json_object_get(request, "desc"))};
+	const struct app_value app = {
+		.modes = app_localhost_modes_from_hello(json_object_get(request, "desc"))};
 	enum streams_mode mode = app_localhost_mode(n, &app);
 	json_t *files = json_object_get(request, "files");
 	const char *where;

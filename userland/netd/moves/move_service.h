@@ -12,13 +12,13 @@ struct netd;
  * True if a local socket receives datagrams sent to "ADDRESS:PORT" or "[ADDRESS]:PORT". Also true if
  * `where` cannot be parsed.
  */
-bool service_taken(const char *where);
+bool loopback_udp_port_is_taken(const char *where);
 /*
- * Remove the services that the application can still reach on its home node from the ckpt_files() list in a
+ * Remove the services that the application can still reach on its home node from the ckpt_list_needed_files() list in a
  * "move-prepare" request. In the mode follow, these are all but those in bpf/loopback/loopback_call.h. In the
  * mode auto, a service is known to be the home node's only if that node is the source, or if the service is an
  * application with the same home.
  */
-void service_omit_relayed(struct netd *n, json_t *request);
+void loopback_omit_relayed_services(struct netd *n, json_t *request);
 
 #endif

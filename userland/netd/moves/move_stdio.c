@@ -59,7 +59,7 @@ static void on_stream_passed(void *arg, int status, json_t *ok, json_t *error)
 	struct introduction *i = arg;
 	struct app_value v;
 
-	if (status != -ENOTCONN && apps_started_here(i->netd, i->app, &v) && v.node != i->node)
+	if (status != -ENOTCONN && apps_is_started_here(i->netd, i->app, &v) && v.node != i->node)
 		connect_stdio(i);
 	else
 		introduction_end(i);
@@ -72,26 +72,26 @@ static void stdio_stream(void *arg, int status, int fd)
 	struct supervisor *k = i->netd->apps ? supervisors_find(apps_supervisors(i->netd->apps), i->app)
 					     : NULL;
 	struct app_value v;
-	bool lives = k && apps_started_here(i->netd, i->app, &v);
+	bool lives = k && apps_is_started_here(i->netd, i->app, &v);
 
 	if (!k) {
 		introduction_end(i);
 		return;
 	}
-	if (status < 0 && (lives || (member_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
+	if (status < 0 && (lives || (member_node_is_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
 		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
-			 member_name(i->netd->member, i->node), answer_why(status, NULL));
-		later_call(i->netd->loop, RETRY_MS, retry, i);
+			 member_node_name(i->netd->member, i->node), answer_why(status, NULL));
+		deferred_call_schedule(i->netd->loop, RETRY_MS, retry, i);
 		return;
 	}
 	if (status < 0) {
-		apps_lost(i->netd, i->app, i->node);
+		apps_report_app_lost(i->netd, i->app, i->node);
 		introduction_end(i);
 		return;
 	}
 	supervisor_call(k,
 			json_pack("{ss ss*}", "op", "moved", "node",
-				  lives ? member_name(i->netd->member, i->node) : NULL),
+				  lives ? member_node_name(i->netd->member, i->node) : NULL),
 			stream, SUPERVISOR_MS, on_stream_passed, i);
 }
 
@@ -103,15 +103,15 @@ static void connect_stdio(struct introduction *i)
 	struct app_value v;
 	json_t *hello;
 
-	if (k && !apps_settled(n)) { /* the application's location and the node list are not known yet */
-		later_call(i->netd->loop, STARTUP_RETRY_MS, retry, i);
+	if (k && !apps_are_settled(n)) { /* the application's location and the node list are not known yet */
+		deferred_call_schedule(i->netd->loop, STARTUP_RETRY_MS, retry, i);
 		return;
 	}
-	if (k && apps_started_here(n, i->app, &v))
+	if (k && apps_is_started_here(n, i->app, &v))
 		i->node = v.node;
 	else if (k && !i->node && *i->place)
-		i->node = member_find(n->member, i->place);
-	if (supervisor_state(k) != SUPERVISOR_MOVED || i->node == member_self(n->member)) {
+		i->node = member_find_node(n->member, i->place);
+	if (supervisor_state(k) != SUPERVISOR_MOVED || i->node == member_own_number(n->member)) {
 		introduction_end(i);
 		return;
 	}
@@ -148,7 +148,7 @@ static void introduce(struct netd *n, const char *app, uint32_t node, const char
 	connect_stdio(i);
 }
 
-void move_stdio_from(struct netd *n, const char *app, uint32_t node)
+void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node)
 {
 	introduce(n, app, node, NULL);
 }
@@ -157,8 +157,8 @@ void move_stdio_connect(struct netd *n, const char *app)
 {
 	struct app_value v;
 
-	if (apps_started_here(n, app, &v))
-		move_stdio_from(n, app, v.node);
+	if (apps_is_started_here(n, app, &v))
+		move_stdio_drain_from_node(n, app, v.node);
 }
 
 /* ---- applications that have lost the stream to their original supervisor ---- */
@@ -214,8 +214,8 @@ static void on_origin_reply(void *arg, int status, json_t *answer)
 {
 	struct question *q = arg;
 
-	if (status < 0 && q->netd->apps && member_alive(q->netd->member, q->origin)) {
-		later_call(q->netd->loop, AGAIN_MS, question_ask, q);
+	if (status < 0 && q->netd->apps && member_node_is_alive(q->netd->member, q->origin)) {
+		deferred_call_schedule(q->netd->loop, AGAIN_MS, question_ask, q);
 		return;
 	}
 	if (q->netd->apps && (status < 0 || json_object_get(answer, "error")))
@@ -243,8 +243,8 @@ static uint32_t origin_of(struct netd *n, struct supervisor *k)
 	struct app_value v;
 
 	if (*name)
-		return member_find(n->member, name);
-	return objects_app(&n->sets, supervisor_name(k), &v, NULL) ? v.origin : 0;
+		return member_find_node(n->member, name);
+	return objects_read_app(&n->sets, supervisor_name(k), &v, NULL) ? v.origin : 0;
 }
 
 /*
@@ -256,7 +256,7 @@ static void ask_origin(struct netd *n, struct supervisor *k)
 	uint32_t origin = origin_of(n, k);
 	struct question *q = questions;
 
-	if (!origin || origin == member_self(n->member)) {
+	if (!origin || origin == member_own_number(n->member)) {
 		redirect_to_log(n, supervisor_name(k));
 		return;
 	}
@@ -297,37 +297,38 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 		return;
 	}
 	peer_call_answer(call, json_object());
-	move_stdio_from(n, app, from);
+	move_stdio_drain_from_node(n, app, from);
 }
 
-void move_stdio_lost(struct netd *n, const char *app, const char *place)
+void move_stdio_on_lost(struct netd *n, const char *app, const char *place)
 {
-	uint32_t node = place && *place ? member_find(n->member, place) : 0;
+	uint32_t node = place && *place ? member_find_node(n->member, place) : 0;
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	struct app_value v;
 
 	if (!k || is_connecting(n, app))
 		return;
-	if (!apps_settled(n) && supervisor_state(k) != SUPERVISOR_MOVED)
+	if (!apps_are_settled(n) && supervisor_state(k) != SUPERVISOR_MOVED)
 		return; /* this runs again after reconciliation */
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		introduce(n, app, 0, place);
 	else if (supervisor_state(k) != SUPERVISOR_MOVED)
 		ask_origin(n, k);
-	else if (apps_started_here(n, app, &v))
+	else if (apps_is_started_here(n, app, &v))
 		move_stdio_connect(n, app);
-	else if (node && member_alive(n->member, node))
-		move_stdio_from(n, app, node); /* it exited there, but output may still be pending */
+	else if (node && member_node_is_alive(n->member, node))
+		move_stdio_drain_from_node(n, app,
+					   node); /* it exited there, but output may still be pending */
 	else
-		apps_lost(n, app, node);
+		apps_report_app_lost(n, app, node);
 }
 
-void move_stdio_inherited(struct netd *n, const char *app)
+void move_stdio_redirect_here(struct netd *n, const char *app)
 {
 	struct app_value v;
 
-	if (objects_app(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
-	    !member_alive(n->member, v.origin))
+	if (objects_read_app(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
+	    !member_node_is_alive(n->member, v.origin))
 		redirect_to_log(n, app);
 }
 
@@ -339,8 +340,8 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS, supervisor_ignore,
-				NULL);
+		supervisor_call(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
 }
 
 static void signal_sent(void *arg, int status, json_t *answer)
@@ -354,7 +355,7 @@ void move_stdio_signal(struct netd *n, const char *app, int sig)
 	struct app_value v;
 	json_t *request;
 
-	if (sig <= 0 || sig >= NSIG || !apps_started_here(n, app, &v))
+	if (sig <= 0 || sig >= NSIG || !apps_is_started_here(n, app, &v))
 		return;
 	request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);
 	peer_call(n->peers, v.node, "app-op", request, MOVE_PEER_MS, signal_sent, NULL);
@@ -368,7 +369,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 	if (old->owner == obj->owner)
 		return;
-	objects_name(obj, app);
+	objects_key_to_name(obj, app);
 	move_stdio_connect(arg, app);
 }
 
@@ -378,8 +379,8 @@ static const struct kddm_linker app_linker = {
 
 int move_stdio_start(struct netd *n)
 {
-	int err = peer_handle(n->peers, "stdio-again", peer_stdio_again, n);
+	int err = peer_register_handler(n->peers, "stdio-again", peer_stdio_again, n);
 
 	err = err ?: peer_accept(n->peers, "stdio", peer_stdio, n);
-	return err ?: kddm_link(n->sets.apps, &app_linker, n);
+	return err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 }

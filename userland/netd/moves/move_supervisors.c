@@ -25,9 +25,9 @@
 /* Reconcile a migration record that involves this node, whether or not a local supervisor exists. */
 static void settle_record(struct netd *n, const char *app, const struct move_value *m)
 {
-	if (m->src == member_self(n->member))
+	if (m->src == member_own_number(n->member))
 		move_source_reconcile(n, app, m);
-	if (m->dst == member_self(n->member))
+	if (m->dst == member_own_number(n->member))
 		move_target_reconcile(n, app, m);
 }
 
@@ -37,7 +37,7 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 	const char *app = supervisor_name(k);
 
 	if (supervisor_state(k) == SUPERVISOR_RUNNING) {
-		apps_publish(n, app, supervisor_status(k)->pid);
+		apps_mark_running(n, app, supervisor_status(k)->pid);
 		/* Release the hold set by moves_hold(); the record may have been removed since. */
 		datapath_hold_release(n->datapath, app);
 	}
@@ -55,9 +55,9 @@ static void settle_ask(struct netd *n, struct supervisor *k, const char *op, boo
 			   "supervisor",
 			   app, supervisor_state_name(supervisor_state(k)),
 			   ours ? "here" : "elsewhere or nowhere", op);
-	supervisor_call(k,
-			json_pack("{ss ss*}", "op", op, "node", node ? member_name(n->member, node) : NULL),
-			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+	supervisor_call(
+		k, json_pack("{ss ss*}", "op", op, "node", node ? member_node_name(n->member, node) : NULL),
+		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void settle(struct netd *n, struct supervisor *k)
@@ -70,21 +70,22 @@ static void settle(struct netd *n, struct supervisor *k)
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
 		return; /* leave it to that operation */
 	/* A migration between two other nodes must not preserve an old copy on this one. */
-	if (objects_move(&n->sets, app, &m, NULL) &&
-	    (m.src == member_self(n->member) || m.dst == member_self(n->member) ||
+	if (objects_read_move(&n->sets, app, &m, NULL) &&
+	    (m.src == member_own_number(n->member) || m.dst == member_own_number(n->member) ||
 	     supervisor_state(k) == SUPERVISOR_MOVED)) {
 		settle_record(n, app, &m);
 		return;
 	}
-	ours = objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member);
+	ours = objects_read_app(&n->sets, app, &v, NULL) && v.node == member_own_number(n->member);
 	if (ours)
 		settle_ours(n, k);
-	switch (supervisor_does(supervisor_state(k), supervisor_status(k)->undecided, ours,
-				v.state == APP_STARTING)) {
+	switch (supervisor_decide_action(supervisor_state(k), supervisor_status(k)->undecided, ours,
+					 v.state == APP_STARTING)) {
 	case SUPERVISOR_CONTINUES:
-		freeze_settle(n, app);
+		freeze_reconcile_state(n, app);
 		if (ours)
-			move_stdio_lost(n, app, NULL); /* its stream closed when the previous netd exited */
+			move_stdio_on_lost(n, app,
+					   NULL); /* its stream closed when the previous netd exited */
 		break;
 	case SUPERVISOR_RUNS:
 		move_target_reconcile(n, app, &(struct move_value){.step = MOVE_FLIPPED});
@@ -93,7 +94,8 @@ static void settle(struct netd *n, struct supervisor *k)
 		settle_ask(n, k, "thaw", ours, v.node);
 		break;
 	case SUPERVISOR_DISCARDS:
-		settle_ask(n, k, "discard", ours, data_is_here(n, app, supervisor_hello(k)) ? 0 : v.node);
+		settle_ask(n, k, "discard", ours,
+			   data_dirs_are_local(n, app, supervisor_hello(k)) ? 0 : v.node);
 		break;
 	}
 }
@@ -123,7 +125,7 @@ void moves_supervisor_hello(struct netd *n, struct supervisor *k)
 
 	if (away)
 		move_stdio_connect(n, supervisor_name(k));
-	if ((away || other || !move_target_supervisor_ready(n, supervisor_name(k))) && apps_settled(n))
+	if ((away || other || !move_target_on_supervisor_ready(n, supervisor_name(k))) && apps_are_settled(n))
 		settle(n, k);
 }
 
@@ -133,14 +135,14 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 
 	switch (what) {
 	case SUPERVISOR_EVENT_EXITED:
-		move_source_exited(n, app);
-		move_target_exited(n, app);
+		move_source_on_app_exited(n, app);
+		move_target_on_app_exited(n, app);
 		break;
 	case SUPERVISOR_EVENT_SIGNAL:
 		move_stdio_signal(n, app, (int)field_int(event, "sig"));
 		break;
 	case SUPERVISOR_EVENT_STDIO_LOST:
-		move_stdio_lost(n, app, field_string(event, "node"));
+		move_stdio_on_lost(n, app, field_string(event, "node"));
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
 		if (!field_true(event, "stalled"))
@@ -148,13 +150,13 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		move_progress_event(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
-		move_target_restorer(n, app);
+		move_target_on_criu_waiting(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		move_target_unrestored(n, app, field_string(event, "error") ?: "?");
+		move_target_on_restored_copy_died(n, app, field_string(event, "error") ?: "?");
 		break;
 	case SUPERVISOR_EVENT_LOSS:
-		losses_add(app, event);
+		packet_losses_add(app, event);
 		break;
 	case SUPERVISOR_EVENT_STAGE:
 	case SUPERVISOR_EVENT_HEALTH:
@@ -166,9 +168,9 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 
 void moves_supervisor_gone(struct netd *n, struct supervisor *k)
 {
-	move_source_supervisor_gone(n, supervisor_name(k));
+	move_source_on_supervisor_gone(n, supervisor_name(k));
 	if (!is_starting(k))
-		move_target_supervisor_gone(n, supervisor_name(k));
+		move_target_on_supervisor_gone(n, supervisor_name(k));
 	move_images_drop(n->loop, supervisor_name(k));
 }
 
@@ -176,7 +178,7 @@ void moves_supervisor_unheard(struct netd *n, const char *name)
 {
 	struct move_value m;
 
-	if (objects_move(&n->sets, name, &m, NULL))
+	if (objects_read_move(&n->sets, name, &m, NULL))
 		settle_record(n, name, &m);
 }
 
@@ -195,9 +197,9 @@ void moves_hold(struct netd *n)
 		char app[APP_NAME_MAX];
 		struct move_value m;
 
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		object_read(obj, &m, sizeof(m));
-		if (m.src == member_self(n->member) || m.dst == member_self(n->member))
+		if (m.src == member_own_number(n->member) || m.dst == member_own_number(n->member))
 			datapath_hold_defer(n->datapath, app);
 	}
 }
@@ -211,9 +213,9 @@ void moves_reconcile(struct netd *n)
 		char app[APP_NAME_MAX];
 		struct move_value m;
 
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		object_read(obj, &m, sizeof(m));
 		settle_record(n, app, &m);
 	}
-	supervisors_each(apps_supervisors(n->apps), n, settle_by_name);
+	supervisors_for_each(apps_supervisors(n->apps), n, settle_by_name);
 }

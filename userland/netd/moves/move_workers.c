@@ -11,7 +11,7 @@
 
 #define ATTEMPTS_WITH_WORKERS 2 /* an obstacle that only the freeze finds must not prevent the migration */
 
-json_t *move_workers_ability(struct supervisor *home)
+json_t *move_workers_describe_support(struct supervisor *home)
 {
 	const bool is_current = !home || field_int(supervisor_hello(home), "workers") == WORKERS_FORMAT;
 
@@ -20,7 +20,7 @@ json_t *move_workers_ability(struct supervisor *home)
 }
 
 /* The value 0 of both settings is "auto". */
-bool move_workers_wanted(struct move_source *s)
+bool move_workers_are_wanted(struct move_source *s)
 {
 	if (member_setting_uint(s->netd->member, "workers"))
 		s->workers.why = "the setting `workers` selects CRIU";

@@ -16,10 +16,10 @@ struct move_workers {
 };
 
 /* Returns the target's part of the agreement. `home` is its existing supervisor for the application, or NULL. */
-json_t *move_workers_ability(struct supervisor *home);
+json_t *move_workers_describe_support(struct supervisor *home);
 
 /* Returns true if the supervisor's check must look for workers. */
-bool move_workers_wanted(struct move_source *s);
+bool move_workers_are_wanted(struct move_source *s);
 /* Call after move_memory_choose(). `answer` is the target's. */
 void move_workers_choose(struct move_source *s, json_t *answer);
 /* Call for a rollback. Returns true if the next attempt, which then has no workers, may succeed. */

@@ -39,7 +39,7 @@ struct move_watch {
 /* Build a progress event for clients that wait for the migration. */
 static json_t *step_event(struct netd *n, const char *app, const struct move_value *m)
 {
-	const struct volume_value *v = volume_of(volume_of_app(&n->sets, app));
+	const struct volume_value *v = volume_value_of(volume_of_app(&n->sets, app));
 	char round[16];
 
 	if (m->step == MOVE_PREPARED && v && (v->mirror.node != m->dst || v->phase != VOLUME_MIRRORED))
@@ -55,20 +55,20 @@ static json_t *step_event(struct netd *n, const char *app, const struct move_val
 static void move_changed(void *arg, const struct kddm_object *obj)
 {
 	struct netd *n = arg;
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 	char app[APP_NAME_MAX];
 	struct move_value m;
 
-	objects_name(obj, app);
+	objects_key_to_name(obj, app);
 	object_read(obj, &m, sizeof(m));
-	ctl_publish(n->ctl, "move", move_list_entry(n, app, &m));
+	ctl_publish_event(n->ctl, "move", move_list_entry(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
-			ctl_event(w->request, step_event(n, app, &m));
+			ctl_send_event(w->request, step_event(n, app, &m));
 	if (m.src == self)
 		move_source_record_changed(n, app, &m);
 	if (m.dst == self)
-		move_target_record(n, app, &m);
+		move_target_on_record_changed(n, app, &m);
 }
 
 static void move_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -96,28 +96,28 @@ static void release_ended(struct netd *n, const char *app)
 {
 	struct app_value v;
 
-	if (!apps_settled(n) || !ended_here(n, app))
+	if (!apps_are_settled(n) || !ended_here(n, app))
 		return;
 	/* Release the hold set by moves_hold(), or it would block the next application with this name. */
 	datapath_hold_release(n->datapath, app);
-	if (objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member) &&
+	if (objects_read_app(&n->sets, app, &v, NULL) && v.node == member_own_number(n->member) &&
 	    v.state != APP_STARTING)
-		apps_release(n, app);
+		apps_release_name(n, app);
 }
 
 static void move_removed(void *arg, const struct kddm_object *old)
 {
 	struct netd *n = arg;
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 	char app[APP_NAME_MAX];
 	struct move_value m;
 
-	objects_name(old, app);
+	objects_key_to_name(old, app);
 	object_read(old, &m, sizeof(m));
 	if (m.src == self)
-		move_source_removed(n, app, &m);
+		move_source_on_record_removed(n, app, &m);
 	if (m.dst == self)
-		move_target_removed(n, app, &m);
+		move_target_on_record_removed(n, app, &m);
 	if (m.src == self || m.dst == self)
 		release_ended(n, app);
 }
@@ -127,11 +127,11 @@ static void resync_after_snapshot(void *arg)
 	struct netd *n = arg;
 	const struct kddm_object *obj;
 
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		return;
 	kddm_for_each(n->sets.moves, obj) move_changed(n, obj);
-	move_sources_unrecorded(n);
-	move_targets_unrecorded(n);
+	move_finish_unrecorded_sources(n);
+	move_finish_unrecorded_targets(n);
 }
 
 /*
@@ -142,7 +142,7 @@ static void moves_reset(void *arg)
 {
 	struct netd *n = arg;
 
-	later_call(n->loop, 0, resync_after_snapshot, n);
+	deferred_call_schedule(n->loop, 0, resync_after_snapshot, n);
 }
 
 static const struct kddm_linker move_linker = {
@@ -169,7 +169,7 @@ static bool app_by_pid(struct netd *n, uint32_t node, uint32_t pid, char *app)
 		object_read(obj, &v, sizeof(v));
 		if (v.node != node || v.pid != pid)
 			continue;
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		return true;
 	}
 	kddm_for_each(n->sets.ports, obj)
@@ -246,7 +246,7 @@ bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 		return app_by_port(n, vip, strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP, (uint16_t)port,
 				   app);
 	else
-		return app_by_pid(n, node ? member_find(n->member, node) : member_self(n->member),
+		return app_by_pid(n, node ? member_find_node(n->member, node) : member_own_number(n->member),
 				  (uint32_t)pid, app);
 	return !*bad && kddm_find(n->sets.apps, app, strlen(app));
 }
@@ -262,11 +262,11 @@ static void on_progress(void *arg, int status, json_t *answer)
 
 	if (event && w->request && w->netd->moves) {
 		json_object_update_new(event, json_pack("{ss ss}", "what", "move", "step", "copying"));
-		ctl_event(w->request, json_incref(event));
+		ctl_send_event(w->request, json_incref(event));
 	}
 	json_decref(event);
 	if (w->netd->moves)
-		later_call(w->netd->loop, PROGRESS_MS, ask_progress, w);
+		deferred_call_schedule(w->netd->loop, PROGRESS_MS, ask_progress, w);
 }
 
 static void ask_progress(void *arg)
@@ -278,7 +278,7 @@ static void ask_progress(void *arg)
 
 	if (!w->request)
 		free(w);
-	else if (n->moves && objects_move(&n->sets, w->app, &m, NULL) && m.step == MOVE_PREPARED)
+	else if (n->moves && objects_read_move(&n->sets, w->app, &m, NULL) && m.step == MOVE_PREPARED)
 		peer_call(n->peers, m.src, "move-checks", request, MOVE_PEER_MS, on_progress, w);
 	else
 		on_progress(w, 0, NULL);
@@ -305,7 +305,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
 			 w->app, error);
 	else
-		ctl_ok(w->request, json_pack("[O]", answer));
+		ctl_reply_ok(w->request, json_pack("[O]", answer));
 	w->request = NULL;
 }
 
@@ -328,7 +328,7 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and a target node are required");
 		return;
 	}
-	if (!found || !objects_app(&n->sets, app, &v, NULL)) {
+	if (!found || !objects_read_app(&n->sets, app, &v, NULL)) {
 		if (*app)
 			apps_fail_unknown(n, r, app);
 		else
@@ -340,15 +340,15 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (!constraints_find_node(n, r, node))
 		return;
-	if (v.node != member_find(n->member, node) &&
-	    member_drained(n->member, member_find(n->member, node))) {
+	if (v.node != member_find_node(n->member, node) &&
+	    member_node_is_drained(n->member, member_find_node(n->member, node))) {
 		ctl_fail(r, CTL_FAILED,
 			 "choose another node, or run `netctl resume` for the target node first",
 			 "%s is drained", node);
 		return;
 	}
-	if (v.node == member_find(n->member, node) && v.state == APP_RUNNING) {
-		ctl_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
+	if (v.node == member_find_node(n->member, node) && v.state == APP_RUNNING) {
+		ctl_reply_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
 		return;
 	}
 	w = calloc(1, sizeof(*w));
@@ -361,10 +361,10 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(w->app, sizeof(w->app), "%s", app);
 	w->next = n->moves->watches;
 	n->moves->watches = w;
-	request = json_pack("{ss si sb si sI}", "app", app, "node", (int)member_find(n->member, node),
+	request = json_pack("{ss si sb si sI}", "app", app, "node", (int)member_find_node(n->member, node),
 			    "dry_run", dry_run, "max_pause_ms", (int)max_pause_ms, "bandwidth",
 			    (json_int_t)bandwidth);
-	later_call(n->loop, PROGRESS_MS, ask_progress, w);
+	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
 }
@@ -395,11 +395,11 @@ static bool await_previous_removal(struct move_run *r)
 	const char *app = field_string(r->request, "app");
 	struct move_value m;
 
-	if (!app || r->waited_ms >= REMOVAL_MS || !objects_move(&r->netd->sets, app, &m, NULL) ||
+	if (!app || r->waited_ms >= REMOVAL_MS || !objects_read_move(&r->netd->sets, app, &m, NULL) ||
 	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED))
 		return false;
 	r->waited_ms += REMOVAL_STEP_MS;
-	later_call(r->netd->loop, REMOVAL_STEP_MS, move_run_later, r);
+	deferred_call_schedule(r->netd->loop, REMOVAL_STEP_MS, move_run_later, r);
 	return true;
 }
 
@@ -440,7 +440,7 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 		return;
 	}
 	*r = (struct move_run){n, json_incref(request), call};
-	if (!datapath_loading(n->datapath, move_run, r))
+	if (!datapath_is_loading(n->datapath, move_run, r))
 		move_run(r);
 }
 
@@ -456,7 +456,7 @@ int moves_start(struct netd *n)
 	m->netd = n;
 	n->moves = m;
 	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_migrate, n);
-	err = peer_handle(n->peers, "move-run", peer_move_run, n);
+	err = peer_register_handler(n->peers, "move-run", peer_move_run, n);
 	if (!err)
 		err = move_target_start(n);
 	if (!err)
@@ -466,7 +466,7 @@ int moves_start(struct netd *n)
 	if (!err)
 		err = move_list_start(n);
 	if (!err)
-		err = kddm_link(n->sets.moves, &move_linker, n);
+		err = kddm_add_observer(n->sets.moves, &move_linker, n);
 	move_images_mount();
 	warmup_criu(n);
 	program_sweep_start(n);

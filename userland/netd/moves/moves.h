@@ -3,7 +3,7 @@
  * Live migration of applications. The record in the replicated `moves` table decides which node may run the
  * application. Each step is committed with compare-and-set, so the target's switchover (FLIPPED) and the
  * source's abort exclude each other. The one exception is a restored copy that never ran, which is returned
- * to the source (move_take_back()).
+ * to the source (move_return_to_source()).
  *
  *   source                               target
  *   record PREPARED

@@ -39,7 +39,7 @@ void pace_unref(struct pace *p)
 		free(p);
 }
 
-void pace_lift(struct pace *p)
+void pace_remove_limit(struct pace *p)
 {
 	if (!p)
 		return;
@@ -60,7 +60,7 @@ static void await_turn(struct pace *p, size_t bytes)
 		;
 }
 
-void pace_take(struct pace *p, size_t bytes)
+void pace_take_allowance(struct pace *p, size_t bytes)
 {
 	pthread_mutex_lock(&p->lock);
 	if (p->rate)
@@ -69,7 +69,7 @@ void pace_take(struct pace *p, size_t bytes)
 	pthread_mutex_unlock(&p->lock);
 }
 
-uint64_t pace_bytes(struct pace *p)
+uint64_t pace_count_bytes(struct pace *p)
 {
 	uint64_t bytes;
 

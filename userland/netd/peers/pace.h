@@ -17,10 +17,10 @@ struct pace *pace_new(uint64_t rate);
 struct pace *pace_ref(struct pace *p);
 void pace_unref(struct pace *p);
 /* Ends the limit, also for the threads that are waiting. */
-void pace_lift(struct pace *p);
+void pace_remove_limit(struct pace *p);
 
 /* Waits until `bytes` may be sent. */
-void pace_take(struct pace *p, size_t bytes);
-uint64_t pace_bytes(struct pace *p);
+void pace_take_allowance(struct pace *p, size_t bytes);
+uint64_t pace_count_bytes(struct pace *p);
 
 #endif

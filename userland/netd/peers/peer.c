@@ -129,7 +129,7 @@ void peers_start(struct peers *p, struct secure *secure)
 	p->secure = secure;
 }
 
-void peers_identify(struct peers *p, uint32_t self)
+void peers_set_identity(struct peers *p, uint32_t self)
 {
 	p->self = self;
 }
@@ -165,12 +165,12 @@ static void fail_calls_to(struct peers *p, uint32_t node, int status)
 	fail_calls_before(p, node, UINT64_MAX, status);
 }
 
-void peers_complain(struct peers *p, uint32_t node, const char *what)
+void peers_log_complaint(struct peers *p, uint32_t node, const char *what)
 {
 	char name[32];
 
 	snprintf(name, sizeof(name), "node %u", node);
-	secure_log_say(&p->log, now_ms(), name, what, NULL);
+	secure_log_message(&p->log, now_ms(), name, what, NULL);
 }
 
 static void mark_dirty(struct peer *peer)
@@ -216,7 +216,7 @@ static void link_close(struct link *l)
 {
 	if (l->closing)
 		return;
-	secure_end(l->conn);
+	secure_close_after_flush(l->conn);
 	link_forget(l);
 }
 
@@ -232,7 +232,7 @@ static size_t process_frames(struct link *l, const char *data, size_t len)
 		size_t whole = sizeof(*f) + ((f->len + 7ul) & ~7ul);
 
 		if (f->len > PEER_FRAME_MAX || f->version != 1 || f->pad) {
-			peers_complain(l->peers, l->node, "sent an invalid frame; connection closed");
+			peers_log_complaint(l->peers, l->node, "sent an invalid frame; connection closed");
 			link_close(l);
 			break;
 		}
@@ -360,7 +360,7 @@ static int connect_to(struct peer *peer)
 
 static size_t queued(const struct peer *peer)
 {
-	return peer->links ? secure_queued(peer->links->conn) : 0;
+	return peer->links ? secure_queued_bytes(peer->links->conn) : 0;
 }
 
 int peers_send(struct peers *p, uint32_t node, uint8_t type, uint64_t id, const void *data, size_t len)
@@ -398,7 +398,7 @@ static void peer_flush(struct peer *peer)
 	peer->out.len = 0;
 }
 
-void peers_hello_link(struct peers *p, struct secure_conn *c, uint32_t from)
+void peers_accept_link_hello(struct peers *p, struct secure_conn *c, uint32_t from)
 {
 	if (!from || from > NODES_MAX || from == p->self) {
 		secure_refuse(c, 1, "check that node names are unique", "invalid node number %u", from);
@@ -407,19 +407,19 @@ void peers_hello_link(struct peers *p, struct secure_conn *c, uint32_t from)
 	link_new(p, from, c);
 }
 
-void peers_renew(struct peers *p)
+void peers_renew_links(struct peers *p)
 {
 	for (uint32_t i = 1; i <= NODES_MAX; i++)
 		if (p->peer[i].links && !p->peer[i].connecting)
 			connect_to(&p->peer[i]);
 }
 
-bool peers_linked(const struct peers *p, uint32_t node)
+bool peers_is_linked(const struct peers *p, uint32_t node)
 {
 	return node && node <= NODES_MAX && p->peer[node].links;
 }
 
-void peers_drop(struct peers *p, uint32_t node)
+void peers_drop_link(struct peers *p, uint32_t node)
 {
 	struct peer *peer = &p->peer[node];
 
@@ -460,7 +460,7 @@ static int handler_add(struct peers *p, const char *name, peer_handler_fn *call,
 	return 0;
 }
 
-int peer_handle(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
+int peer_register_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
 {
 	return handler_add(p, name, fn, NULL, arg);
 }
@@ -684,7 +684,7 @@ int peer_listen(struct peers *p, const char *address)
 	return p->listener ? 0 : secure_listen(p->secure, address, &p->listener);
 }
 
-void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello)
+void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello)
 {
 	const char *name = field_string(hello, "name");
 	struct handler *h = name ? handler_find(p, name) : NULL;
@@ -774,7 +774,8 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 			slow = l;
 	}
 	if (slow) {
-		peers_complain(p, peer->node, "sent an incomplete frame and timed out; connection closed");
+		peers_log_complaint(p, peer->node,
+				    "sent an incomplete frame and timed out; connection closed");
 		link_close(slow);
 	} else if (now - heard > PEER_SILENCE_MS)
 		link_close(peer->links);

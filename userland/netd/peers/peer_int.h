@@ -68,25 +68,25 @@ int peers_new(const struct peers_params *p, struct peers **out);
  * another cluster.
  */
 void peers_start(struct peers *p, struct secure *secure);
-void peers_identify(struct peers *p, uint32_t self);
+void peers_set_identity(struct peers *p, uint32_t self);
 void peers_stop(struct peers *p);
 void peers_free(struct peers *p);
 
 /* Returns 0 if queued, or a negative errno if the message was certainly not sent. */
 int peers_send(struct peers *p, uint32_t node, uint8_t type, uint64_t id, const void *data, size_t len);
 /* Handle a hello with purpose "peer" or "stream" from node `from`. */
-void peers_hello_link(struct peers *p, struct secure_conn *c, uint32_t from);
-void peers_hello_stream(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello);
+void peers_accept_link_hello(struct peers *p, struct secure_conn *c, uint32_t from);
+void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello);
 
 /* Log a protocol violation by a node, rate-limited. `what` must be a static string. */
-void peers_complain(struct peers *p, uint32_t node, const char *what);
+void peers_log_complaint(struct peers *p, uint32_t node, const char *what);
 
 void peers_flush(struct peers *p); /* call before the loop sleeps */
 void peers_tick(struct peers *p);
 /* Open an additional link to every connected peer, in order to authenticate again with the current key. */
-void peers_renew(struct peers *p);
-bool peers_linked(const struct peers *p, uint32_t node);
-void peers_drop(struct peers *p, uint32_t node);	  /* close its links and fail its calls */
+void peers_renew_links(struct peers *p);
+bool peers_is_linked(const struct peers *p, uint32_t node);
+void peers_drop_link(struct peers *p, uint32_t node);	  /* close its links and fail its calls */
 int64_t peers_latency_us(struct peers *p, uint32_t node); /* -1 if unknown */
 
 #endif

@@ -10,7 +10,7 @@
 
 #include "secure_int.h"
 
-void secure_maybe_closed(struct secure *s)
+void secure_finish_close_if_idle(struct secure *s)
 {
 	if (!s->closing || s->conns || s->listeners || !s->tick_closed)
 		return;
@@ -61,7 +61,7 @@ int secure_new(const struct secure_params *p, struct secure **out)
  * Incoming connections that have not sent a hello can stay, because the key is checked again when the hello
  * arrives.
  */
-void secure_end_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES])
+void secure_close_by_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES])
 {
 	for (struct secure_conn *c = s->conns; c; c = c->next) {
 		if (c->go_threaded || CRYPTO_memcmp(c->key, key, SECURE_KEY_BYTES))
@@ -78,7 +78,7 @@ static void on_tick_closed(uv_handle_t *h)
 	struct secure *s = h->data;
 
 	s->tick_closed = true;
-	secure_maybe_closed(s);
+	secure_finish_close_if_idle(s);
 }
 
 void secure_close(struct secure *s, void (*closed)(void *arg), void *arg)

@@ -68,9 +68,9 @@ int secure_accept(struct secure_conn *c, int *fd);	  /* *fd is blocking; 0 or ne
 void secure_answer(struct secure_conn *c, json_t *reply); /* reply, then close */
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
-const char *secure_peer(const struct secure_conn *c); /* peer address, for logging */
+const char *secure_peer_address(const struct secure_conn *c); /* peer address, for logging */
 /* Log a protocol violation by the peer, rate-limited. `what` must be a static string. */
-void secure_complain(struct secure_conn *c, const char *what);
+void secure_log_complaint(struct secure_conn *c, const char *what);
 
 /*
  * Client side. `done` is called once, with status 0 and the reply (borrowed), or with a negative errno and
@@ -93,7 +93,7 @@ struct secure_connect {
 };
 /* Returns NULL only when out of memory; `done` is then not called. */
 struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c);
-/* Returns transport_used() for an outgoing connection. Valid only in `done`, with status 0. */
+/* Returns transport_protocol_name() for an outgoing connection. Valid only in `done`, with status 0. */
 const char *secure_transport(const struct secure_conn *c);
 /* Makes an outgoing bulk connection count and limit what it sends. Valid like secure_transport(). */
 void secure_set_pace(struct secure_conn *c, struct pace *pace);
@@ -101,7 +101,7 @@ void secure_cancel(struct secure_conn *c); /* only before `done`, which is then 
 
 /*
  * Stream interface. secure_send() writes as much as the socket accepts and queues a copy of the rest, so
- * bulk senders should check secure_queued(). The callbacks are never invoked from within these functions.
+ * bulk senders should check secure_queued_bytes(). The callbacks are never invoked from within these functions.
  */
 struct secure_stream {
 	void (*data)(void *arg, const void *data, size_t len); /* 8-byte aligned, valid during the call */
@@ -114,13 +114,14 @@ struct secure_stream {
  */
 int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s);
 void secure_send(struct secure_conn *c, const void *data, size_t len);
-size_t secure_queued(const struct secure_conn *c); /* bytes */
-void secure_end(struct secure_conn *c); /* local close: flushes queued data, does not call `closed` */
+size_t secure_queued_bytes(const struct secure_conn *c); /* bytes */
+void secure_close_after_flush(
+	struct secure_conn *c); /* local close: flushes queued data, does not call `closed` */
 
 /*
  * Close the streams and pending outgoing connections that were authenticated with this key. Bulk
  * connections stay open, because they can only serve the purpose they were opened for.
  */
-void secure_end_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES]);
+void secure_close_by_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES]);
 
 #endif

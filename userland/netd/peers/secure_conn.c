@@ -25,7 +25,7 @@ void secure_conn_unlink(struct secure_conn *c)
 	if (*p)
 		*p = c->next;
 	secure_host_put(c->secure, c->host);
-	secure_maybe_closed(c->secure);
+	secure_finish_close_if_idle(c->secure);
 }
 
 void secure_conn_free(struct secure_conn *c)
@@ -77,12 +77,12 @@ void secure_conn_end(struct secure_conn *c)
 		stream.closed(stream.arg);
 }
 
-void secure_end(struct secure_conn *c)
+void secure_close_after_flush(struct secure_conn *c)
 {
 	if (c->ended)
 		return;
 	c->stream = (struct secure_stream){0};
-	if (c->broken || secure_queued(c) > FLUSH_ON_CLOSE_MAX) {
+	if (c->broken || secure_queued_bytes(c) > FLUSH_ON_CLOSE_MAX) {
 		secure_conn_end(c);
 		return;
 	}
@@ -91,7 +91,7 @@ void secure_end(struct secure_conn *c)
 	c->out_at = 0;
 	c->state = SECURE_LAST_WORDS;
 	uv_timer_start(&c->timer, secure_on_timeout, SECURE_TIMEOUT_MS, 0);
-	secure_step(c);
+	secure_advance_connection(c);
 }
 
 /* ---- state machine before and after the stream ---- */
@@ -211,11 +211,11 @@ static void on_net(uv_poll_t *p, int status, int events)
 		err = socket_error(c);
 		secure_conn_fail(c, err ? err : status);
 	} else {
-		secure_step(c);
+		secure_advance_connection(c);
 	}
 }
 
-void secure_step(struct secure_conn *c)
+void secure_advance_connection(struct secure_conn *c)
 {
 	int events = UV_READABLE, r;
 
@@ -305,7 +305,7 @@ void secure_cancel(struct secure_conn *c)
 	secure_conn_end(c);
 }
 
-void secure_accepted(struct secure *s, int fd, const char *peer)
+void secure_on_accepted(struct secure *s, int fd, const char *peer)
 {
 	struct secure_conn *c = conn_new(s, fd, peer);
 

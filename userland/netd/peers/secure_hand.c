@@ -22,7 +22,7 @@ static int send_answer(struct secure_conn *c)
  * The client sends first, and only after it has received the reply. Neither netd can therefore have read
  * data that belongs to the other process.
  */
-int secure_hand_on(struct secure_conn *c, int *fd)
+int secure_hand_over_connection(struct secure_conn *c, int *fd)
 {
 	struct handed is = {.client = !c->server};
 	int r = c->in.len || secure_net_has_more(c) ? -EPROTO : send_answer(c);

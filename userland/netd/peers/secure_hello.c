@@ -53,7 +53,7 @@ static void server_fail(struct secure_conn *c, int status)
 	if (status == -EACCES)
 		snprintf(text, sizeof(text), "%s: %s", cause, c->identity);
 	if (c->state < SECURE_ASKED)
-		secure_log_say(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : NULL);
+		secure_log_message(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : NULL);
 	secure_conn_end(c);
 }
 
@@ -97,9 +97,9 @@ void secure_conn_fail(struct secure_conn *c, int status)
 	client_fail(c, status, remedy, text);
 }
 
-void secure_complain(struct secure_conn *c, const char *what)
+void secure_log_complaint(struct secure_conn *c, const char *what)
 {
-	secure_log_say(&c->secure->log, uv_now(c->secure->loop), c->peer, what, NULL);
+	secure_log_message(&c->secure->log, uv_now(c->secure->loop), c->peer, what, NULL);
 }
 
 /* ---- hello ---- */
@@ -146,7 +146,7 @@ static int make_bulk(struct secure_conn *c, int *fd)
 	int pair[2];
 
 	if (field_true(c->hello, "handed"))
-		return secure_hand_on(c, fd);
+		return secure_hand_over_connection(c, fd);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
 		return -errno;
 	c->local_fd = pair[0];
@@ -259,7 +259,7 @@ void secure_answer(struct secure_conn *c, json_t *reply)
 	json_decref(reply);
 	c->state = SECURE_LAST_WORDS;
 	uv_timer_start(&c->timer, secure_on_timeout, SECURE_TIMEOUT_MS, 0);
-	secure_step(c);
+	secure_advance_connection(c);
 }
 
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
@@ -271,16 +271,16 @@ void secure_refuse(struct secure_conn *c, int code, const char *remedy, const ch
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	snprintf(line, sizeof(line), "refused: %s", text);
-	secure_log_say(&c->secure->log, uv_now(c->secure->loop), c->peer, fmt, line);
+	secure_log_message(&c->secure->log, uv_now(c->secure->loop), c->peer, fmt, line);
 	secure_answer(c, error_object(code, remedy, text));
 }
 
-const char *secure_peer(const struct secure_conn *c)
+const char *secure_peer_address(const struct secure_conn *c)
 {
 	return c->peer;
 }
 
 const char *secure_transport(const struct secure_conn *c)
 {
-	return transport_used(c->peer, c->net_fd);
+	return transport_protocol_name(c->peer, c->net_fd);
 }

@@ -97,7 +97,7 @@ struct secure_conn {
 };
 
 /* secure.c */
-void secure_maybe_closed(struct secure *s);
+void secure_finish_close_if_idle(struct secure *s);
 
 /* secure_listen.c */
 struct secure_host *secure_host_get(struct secure *s, const char *peer); /* takes a reference */
@@ -108,8 +108,8 @@ void secure_listeners_wake(struct secure *s);	  /* resume after fd or memory sho
 void secure_listeners_close(struct secure *s);
 
 /* secure_conn.c */
-void secure_accepted(struct secure *s, int fd, const char *peer); /* takes ownership of fd */
-void secure_step(struct secure_conn *c);
+void secure_on_accepted(struct secure *s, int fd, const char *peer); /* takes ownership of fd */
+void secure_advance_connection(struct secure_conn *c);
 void secure_conn_end(struct secure_conn *c);
 void secure_conn_detach(struct secure_conn *c); /* close the handles, then start the thread or free it */
 void secure_conn_free(struct secure_conn *c);
@@ -145,11 +145,11 @@ void secure_stream_watch(struct secure_conn *c);
  * secure_hand.c. *fd receives the fd of a struct handed. Returns 0, or -errno with the connection
  * unchanged.
  */
-int secure_hand_on(struct secure_conn *c, int *fd);
+int secure_hand_over_connection(struct secure_conn *c, int *fd);
 
 /* secure_urgent.c; called by the relay thread */
-void secure_urgency_begin(struct secure_urgency *own);
-void secure_urgency_end(struct secure_urgency *own);
+void secure_raise_priority(struct secure_urgency *own);
+void secure_restore_priority(struct secure_urgency *own);
 
 /* secure_pump.c */
 void secure_pump_thread(struct secure_conn *c);

@@ -89,8 +89,8 @@ static void pending_drop(struct secure_conn *c)
 {
 	struct secure *s = c->secure;
 
-	secure_log_say(&s->log, uv_now(s->loop), c->peer,
-		       "too many unauthenticated connections; closing the oldest", NULL);
+	secure_log_message(&s->log, uv_now(s->loop), c->peer,
+			   "too many unauthenticated connections; closing the oldest", NULL);
 	secure_conn_end(c);
 }
 
@@ -134,9 +134,9 @@ static void accept_one(struct secure_listener *l, int fd)
 {
 	char peer[TRANSPORT_ADDRESS_MAX];
 
-	transport_accepted(l->address, fd, peer);
+	transport_on_accepted(l->address, fd, peer);
 	pending_make_room(l->secure, peer);
-	secure_accepted(l->secure, fd, peer);
+	secure_on_accepted(l->secure, fd, peer);
 }
 
 static void on_acceptable(uv_poll_t *p, int status, int events)
@@ -191,7 +191,7 @@ static void on_listener_closed(uv_handle_t *h)
 		p = &(*p)->next;
 	*p = l->next;
 	free(l);
-	secure_maybe_closed(s);
+	secure_finish_close_if_idle(s);
 }
 
 void secure_unlisten(struct secure_listener *l)

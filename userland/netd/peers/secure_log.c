@@ -56,8 +56,8 @@ static size_t find_entry(const struct secure_log *l, const char *cause, const ch
 	return free_one;
 }
 
-void secure_log_say(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
-		    const char *text)
+void secure_log_message(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
+			const char *text)
 {
 	char host[64];
 	size_t i;

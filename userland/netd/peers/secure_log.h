@@ -26,8 +26,8 @@ struct secure_log {
  * Log a message about `peer`, an address with or without a port. `cause` must be a static string; messages
  * with the same cause are counted together. Logs `text` if it is not NULL, else `cause`.
  */
-void secure_log_say(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
-		    const char *text);
+void secure_log_message(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
+			const char *text);
 /* Report suppressed messages and expire old entries. Call periodically. */
 void secure_log_tick(struct secure_log *l, uint64_t now_ms);
 /* Strip the port from `peer`. Limits apply per resulting address. */

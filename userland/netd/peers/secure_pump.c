@@ -82,7 +82,7 @@ static int fill_from_local(struct secure_conn *c)
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
 	if (n && c->pace)
-		pace_take(c->pace, (size_t)n);
+		pace_take_allowance(c->pace, (size_t)n);
 	c->local_eof = !n;
 	c->out.len = (size_t)n;
 	return 1;
@@ -188,7 +188,7 @@ static void *pump_main(void *arg)
 	int r;
 
 	transport_flush_on_close(c->net_fd);
-	secure_urgency_begin(&c->urgency);
+	secure_raise_priority(&c->urgency);
 	while ((r = pump_some(c)) >= 0) {
 		struct pollfd fds[] = {watch(c->net_fd, net_events(c), net_hung_up && c->in.len),
 				       watch(c->local_fd, local_events(c, r > 0),
@@ -201,7 +201,7 @@ static void *pump_main(void *arg)
 		    finished(&fds[1], c->out.len, &local_hung_up))
 			break;
 	}
-	secure_urgency_end(&c->urgency);
+	secure_restore_priority(&c->urgency);
 	secure_tls_free(c);
 	close(c->net_fd);
 	close(c->local_fd);
@@ -226,7 +226,7 @@ void secure_pump_thread(struct secure_conn *c)
 
 	c->urgency.ahead = field_true(c->hello, "ahead");
 	if (field_true(c->hello, "patient"))
-		transport_be_patient(c->net_fd);
+		transport_extend_timeouts(c->net_fd);
 	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
 	c->hello = NULL;

@@ -164,7 +164,7 @@ void secure_send(struct secure_conn *c, const void *data, size_t len)
 	secure_stream_watch(c);
 }
 
-size_t secure_queued(const struct secure_conn *c)
+size_t secure_queued_bytes(const struct secure_conn *c)
 {
 	return c->out.len - c->out_at;
 }

@@ -14,7 +14,7 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, secure_urgency) relays;
 
-void secure_urgency_begin(struct secure_urgency *own)
+void secure_raise_priority(struct secure_urgency *own)
 {
 	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
 	const struct secure_urgency *other;
@@ -28,7 +28,7 @@ void secure_urgency_begin(struct secure_urgency *own)
 	pthread_mutex_unlock(&lock);
 }
 
-void secure_urgency_end(struct secure_urgency *own)
+void secure_restore_priority(struct secure_urgency *own)
 {
 	pthread_mutex_lock(&lock);
 	LIST_REMOVE(own, link);

@@ -44,7 +44,7 @@ int transport_connect(const char *address)
 	return t ? t->connect(address) : -EINVAL;
 }
 
-void transport_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX])
+void transport_on_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX])
 {
 	const struct transport_ops *t = transport_of(listening);
 
@@ -178,7 +178,7 @@ static void tcp_tune(int fd)
 }
 
 /* TCP_USER_TIMEOUT also limits how long the peer's window may stay closed. */
-void transport_be_patient(int fd)
+void transport_extend_timeouts(int fd)
 {
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned int){0}, sizeof(unsigned int));
 }

@@ -37,12 +37,12 @@ extern const struct transport_ops transport_tcp, transport_tipc, transport_smc;
 
 int transport_listen(const char *address);
 int transport_connect(const char *address);
-void transport_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX]);
+void transport_on_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX]);
 const char *transport_name(const char *address);
 /* Returns "tcp", "tipc" or "smc-r": the protocol that an established connection to `address` actually uses. */
-const char *transport_used(const char *address, int fd);
+const char *transport_protocol_name(const char *address, int fd);
 /* Keep a connection open while its peer reads nothing. A dead peer is then noticed only after minutes. */
-void transport_be_patient(int fd);
+void transport_extend_timeouts(int fd);
 /* Close a socket without blocking. Closing an SMC socket waits for its handshake, which can outlast a lease. */
 void transport_close(int fd);
 /* Make close() wait until all data is sent, where the kernel would otherwise discard it after 2 s (SMC). */
@@ -70,6 +70,6 @@ static inline uint32_t transport_tipc_instance(uint64_t raft_id)
 }
 void transport_tipc_address(uint32_t instance, char out[TRANSPORT_ADDRESS_MAX]);
 /* Returns true if the kernel supports TIPC (the module is loaded or loadable). */
-bool transport_tipc_available(void);
+bool transport_tipc_is_available(void);
 
 #endif

@@ -216,7 +216,7 @@ int bearer_start(const struct bearer_params *p, struct bearer **out)
 	struct bearer *b;
 	int r;
 
-	if (!transport_tipc_available()) {
+	if (!transport_tipc_is_available()) {
 		log_err("the kernel has no TIPC support; load the tipc module");
 		return -EAFNOSUPPORT;
 	}

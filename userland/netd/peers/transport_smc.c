@@ -103,7 +103,7 @@ static int uses_rdma(int fd)
 	return r ?: search.rdma;
 }
 
-const char *transport_used(const char *address, int fd)
+const char *transport_protocol_name(const char *address, int fd)
 {
 	return !smc_takes(address) ? transport_name(address) : uses_rdma(fd) > 0 ? "smc-r" : "tcp";
 }

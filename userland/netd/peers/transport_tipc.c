@@ -51,7 +51,7 @@ static int tipc_socket(void)
 }
 
 /* Creating a socket loads the module if possible. */
-bool transport_tipc_available(void)
+bool transport_tipc_is_available(void)
 {
 	_close_ int fd = tipc_socket();
 

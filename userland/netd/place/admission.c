@@ -31,7 +31,7 @@ static struct {
 	uint64_t turn;		 /* the version of TURN_KEY at that time */
 } jobs;
 
-size_t admission_queued(void)
+size_t admission_count_queued(void)
 {
 	return jobs.backlog.size;
 }
@@ -122,7 +122,7 @@ static void reload(void *arg)
 {
 	const struct kddm_object *obj;
 
-	jobs.self = member_self(jobs.netd->member);
+	jobs.self = member_own_number(jobs.netd->member);
 	jobs.own = 0;
 	backlog_clear(&jobs.backlog);
 	json_object_clear(jobs.unsettled);
@@ -159,13 +159,13 @@ static void adjust(void *arg, struct plan *p)
 {
 	const struct kddm_object *turn = kddm_find(job_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
 	size_t n;
-	_free_ struct queued_job *front = backlog_front(&jobs.backlog, p, is_out_of_line, &n);
+	_free_ struct queued_job *front = backlog_front_jobs(&jobs.backlog, p, is_out_of_line, &n);
 	const struct queued_job *next;
 
 	for (size_t i = 0; i < p->n_nodes; i++)
 		if (!p->nodes[i].closed && p->nodes[i].sample == PLAN_SILENT)
 			repeat_within(RETRY_MS);
-	next = queue_next(p, front, n, jobs.self);
+	next = queue_next_job(p, front, n, jobs.self);
 	if (next && strcmp(next->name, jobs.next))
 		repeat_within(0); /* the query lacks the rules of this job */
 	jobs.turn = turn ? turn->version : KDDM_ABSENT;
@@ -215,7 +215,7 @@ static void try_next(void)
 		jobs.tried = (struct queued_job){0};
 	rules = jobs.tried.rules;
 	app_rules_parse(json_object_get(supervisor_hello(k), "rules"), &rules);
-	place_choose(jobs.netd, &query);
+	place_choose_node(jobs.netd, &query);
 }
 
 /* ---- entries and their supervisors ---- */
@@ -241,9 +241,9 @@ static enum standing settle_job(const struct queued_job *job)
 	/* Admit it also if another application has taken the name, which the start then reports. */
 	supervisor_call(k,
 			json_pack("{ss ss sI}", "op", "admit", "node",
-				  member_name(jobs.netd->member, job->node), "ticket",
+				  member_node_name(jobs.netd->member, job->node), "ticket",
 				  (json_int_t)job->version),
-			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	return job_has_started(jobs.netd, job) ? JOB_OBSOLETE : JOB_UNSETTLED;
 }
 
@@ -276,13 +276,13 @@ static void run_pass(uv_timer_t *t)
 {
 	struct kddm_batch *removals;
 
-	if (!apps_settled(jobs.netd)) {
+	if (!apps_are_settled(jobs.netd)) {
 		jobs.next_ms = RETRY_MS;
 		end_pass();
 		return;
 	}
 	jobs.busy = true;
-	if (jobs.self != member_self(jobs.netd->member))
+	if (jobs.self != member_own_number(jobs.netd->member))
 		reload(NULL);
 	jobs.next_ms = RECHECK_MS;
 	removals = settle_jobs();
@@ -308,6 +308,6 @@ int admission_start(struct netd *n)
 	backlog_init(&jobs.backlog);
 	uv_timer_init(n->loop, &jobs.timer);
 	uv_unref((uv_handle_t *)&jobs.timer);
-	return kddm_link(job_table(n), &entries, NULL)
-		       ?: kddm_link(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, NULL);
+	return kddm_add_observer(job_table(n), &entries, NULL)
+		       ?: kddm_add_observer(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, NULL);
 }

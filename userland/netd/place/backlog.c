@@ -85,7 +85,7 @@ void backlog_put(struct backlog *b, const struct queued_job *job)
 	}
 	backlog_remove(b, job->name);
 	last = TAILQ_LAST(&b->waiting, backlog_list);
-	b->unsorted |= !job->node && last && queue_compare(&last->job, job) > 0;
+	b->unsorted |= !job->node && last && queue_compare_jobs(&last->job, job) > 0;
 	e = must(malloc(sizeof(*e)));
 	e->job = *job;
 	strcpy(e->name, job->name);
@@ -98,7 +98,7 @@ static int by_order(const void *a, const void *b)
 {
 	const struct backlog_entry *const *x = a, *const *y = b;
 
-	return queue_compare(&(*x)->job, &(*y)->job);
+	return queue_compare_jobs(&(*x)->job, &(*y)->job);
 }
 
 /* Jobs arrive out of order only from a snapshot, or when they return to the queue. */
@@ -141,14 +141,14 @@ static struct backlog_entry *first_for(struct backlog *b, const struct plan_node
 	struct backlog_cursor *c = cursor_of(b, node);
 	struct backlog_entry *e = c->passed ? TAILQ_NEXT(c->passed, link) : TAILQ_FIRST(&b->waiting);
 
-	for (; e && (!queue_could_use(&e->job, node) || skip(&e->job)); e = TAILQ_NEXT(e, link))
+	for (; e && (!queue_job_could_use_node(&e->job, node) || skip(&e->job)); e = TAILQ_NEXT(e, link))
 		c->passed = e;
 	return e;
 }
 
-/* A job that is the first for several nodes appears several times, which queue_next() tolerates. */
-struct queued_job *backlog_front(struct backlog *b, const struct plan *p,
-				 bool (*skip)(const struct queued_job *job), size_t *n)
+/* A job that is the first for several nodes appears several times, which queue_next_job() tolerates. */
+struct queued_job *backlog_front_jobs(struct backlog *b, const struct plan *p,
+				      bool (*skip)(const struct queued_job *job), size_t *n)
 {
 	size_t room = p->n_nodes + 1;
 	struct backlog_entry *e;

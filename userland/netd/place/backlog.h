@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * An index of the job queue, so that choosing the next job does not cost more in a long queue. Only the first
- * waiting job that could use a node may start there (queue_next()), so the index remembers that job's position
+ * waiting job that could use a node may start there (queue_next_job()), so the index remembers that job's position
  * for each node. These functions do no I/O.
  */
 #ifndef SSI_BACKLOG_H
@@ -29,11 +29,11 @@ void backlog_put(struct backlog *b, const struct queued_job *job);
 void backlog_remove(struct backlog *b, const char *name);
 
 /*
- * Returns the sorted jobs on which the result of queue_next() depends, without those for which `skip` is true.
+ * Returns the sorted jobs on which the result of queue_next_job() depends, without those for which `skip` is true.
  * The caller frees the array.
  */
-struct queued_job *backlog_front(struct backlog *b, const struct plan *p,
-				 bool (*skip)(const struct queued_job *job), size_t *n);
+struct queued_job *backlog_front_jobs(struct backlog *b, const struct plan *p,
+				      bool (*skip)(const struct queued_job *job), size_t *n);
 /* Call when `skip` may have changed its answer for a waiting job, or a node its name. */
 void backlog_rewind(struct backlog *b);
 

@@ -83,9 +83,9 @@ json_t *balance_advice(struct netd *n)
 	struct app_value v;
 
 	if (member_setting_uint(n->member, "balance") != MODE_ADVISE ||
-	    !member_conf(n->member, ADVICE_KEY, text, sizeof(text)) ||
-	    sscanf(text, "%63s %63s %63s", app, from, to) != 3 || !objects_app(&n->sets, app, &v, NULL) ||
-	    v.node != member_find(n->member, from) ||
+	    !member_get_setting(n->member, ADVICE_KEY, text, sizeof(text)) ||
+	    sscanf(text, "%63s %63s %63s", app, from, to) != 3 ||
+	    !objects_read_app(&n->sets, app, &v, NULL) || v.node != member_find_node(n->member, from) ||
 	    app_rules_check(&v.rules, RULES_BALANCE, to, false) != RULES_ALLOW)
 		return NULL;
 	return json_pack("{ss ss ss}", "app", app, "from", from, "to", to);
@@ -111,8 +111,8 @@ static json_t *round_result(struct round *r)
 				       loads_of(&p->nodes[i], "predicted_cpu_load", "predicted_memory_load"));
 	for (const struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
 		json_t *known = json_object_get(r->stays, app->name);
-		const char *why = r->wishes ? plan_fixed(app) ?: "the policy leaves it there"
-					    : plan_stays(p, app);
+		const char *why = r->wishes ? plan_why_app_is_fixed(app) ?: "the policy leaves it there"
+					    : plan_why_app_stays(p, app);
 
 		if (!json_is_null(known))
 			json_array_append_new(stays, json_pack("{ss ss ss}", "app", app->name, "node",
@@ -167,7 +167,7 @@ static void move_refused(struct round *r, json_t *reason, bool other_targets)
 	if (r->kind == ROUND_AUTO && !app->refused)
 		back_off(r, reason);
 	json_object_set_new(r->stays, app->name, reason);
-	plan_exclude(&r->move);
+	plan_exclude_node(&r->move);
 	if (!other_targets || __builtin_popcountll(app->refused) >= TARGETS_MAX)
 		app->held = "it cannot be migrated";
 	round_next(r);
@@ -182,7 +182,7 @@ static void move_accepted(struct round *r, json_t *freeze)
 						  "estimated_ms", r->estimate, "frozen_ms", freeze));
 	json_object_set_new(r->stays, m->app->name, json_null());
 	m->app->node->hot = r->call ? m->app->node->hot : 0; /* observe the effect before the next one */
-	plan_apply(m);
+	plan_apply_move(m);
 	if (r->call)
 		round_next(r);
 	else
@@ -221,10 +221,10 @@ static bool may_migrate(struct round *r)
 	struct netd *n = r->netd;
 	struct app_value v;
 
-	return leads(n) && !balancer.migrating && objects_app(&n->sets, r->move.app->name, &v, NULL) &&
+	return leads(n) && !balancer.migrating && objects_read_app(&n->sets, r->move.app->name, &v, NULL) &&
 	       v.rules.move == RULE_MOVE_AUTO &&
 	       (r->call ||
-		(member_setting_uint(n->member, "balance") == MODE_ON && !kddm_count(n->sets.moves)));
+		(member_setting_uint(n->member, "balance") == MODE_ON && !kddm_count_objects(n->sets.moves)));
 }
 
 static void on_dry_run(void *arg, int status, json_t *answer)
@@ -267,10 +267,11 @@ static bool next_move(struct round *r)
 	while (json_array_size(r->wishes)) {
 		r->move = policy_move(p, json_array_get(r->wishes, 0));
 		json_array_remove(r->wishes, 0);
-		if (!plan_fixed(r->move.app) && !plan_refusal(p, r->move.app, r->move.to, RULES_BALANCE))
+		if (!plan_why_app_is_fixed(r->move.app) &&
+		    !plan_refusal_text(p, r->move.app, r->move.to, RULES_BALANCE))
 			return true;
 	}
-	return !r->wishes && plan_next(p, &r->move);
+	return !r->wishes && plan_next_move(p, &r->move);
 }
 
 static void round_next(struct round *r)
@@ -320,7 +321,7 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 static void add_split(struct plan *p, const char *name, const char *peer_name, const char *peer_node)
 {
 	struct plan_app *app = plan_app(p, name), *peer = plan_app(p, peer_name);
-	struct plan_node *node = plan_node_named(p, peer_node);
+	struct plan_node *node = plan_find_node_by_name(p, peer_node);
 
 	if (!app)
 		return;
@@ -343,10 +344,10 @@ static void add_history(struct round *r)
 
 	if (r->call) {
 		for (size_t i = 0; i < p->n_nodes; i++)
-			p->nodes[i].hot = plan_overloaded(p, &p->nodes[i]) ? PLAN_SUSTAINED : 0;
+			p->nodes[i].hot = plan_node_is_overloaded(p, &p->nodes[i]) ? PLAN_SUSTAINED : 0;
 		return;
 	}
-	plan_filter(p, &balancer.before.plan);
+	plan_smooth_load(p, &balancer.before.plan);
 	json_object_foreach_safe(balancer.backoff, next, name, wait)
 	{
 		if (!plan_app(p, name))
@@ -406,7 +407,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
 	else
-		held_list(n, 0, on_streams, r);
+		relayed_list_connections(n, 0, on_streams, r);
 	return true;
 }
 
@@ -452,8 +453,9 @@ static void on_entry(void *arg, uint64_t index)
 {
 	struct netd *n = arg;
 	char text[POLICY_PROBLEM_SIZE];
-	bool needed = (kddm_count(n->sets.apps) && member_setting_uint(n->member, "balance") != MODE_OFF) ||
-		      policy_problem(n, member_self(n->member), text);
+	bool needed =
+		(kddm_count_objects(n->sets.apps) && member_setting_uint(n->member, "balance") != MODE_OFF) ||
+		policy_problem(n, member_own_number(n->member), text);
 	unsigned int ms = needed ? member_setting_uint(n->member, "balance_ms") : 0;
 
 	if (!member_is_leader(n->member) || !ms)
@@ -489,7 +491,7 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	struct member_cluster cluster;
 	struct netd *n = arg;
 
-	member_cluster(n->member, &cluster);
+	member_describe_cluster(n->member, &cluster);
 	if (cluster.leader)
 		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);
 	else
@@ -505,5 +507,6 @@ int balance_start(struct netd *n)
 	uv_unref((uv_handle_t *)&balancer.timer);
 	balancer.timer.data = n;
 	ctl_register(n->ctl, "balance", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_balance, n);
-	return peer_handle(n->peers, "balance", peer_balance, n) ?: kddm_link(n->sets.apps, &linker, n);
+	return peer_register_handler(n->peers, "balance", peer_balance, n)
+		       ?: kddm_add_observer(n->sets.apps, &linker, n);
 }

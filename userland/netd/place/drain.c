@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * `netctl drain` marks the node as drained and then migrates its applications one at a time, each to the
- * node that place_choose() selects. The client gets an event for each. If the client disconnects, the
+ * node that place_choose_node() selects. The client gets an event for each. If the client disconnects, the
  * drain stops after the current migration.
  */
 #include "drain.h"
@@ -110,9 +110,10 @@ static void drain_hand_over(struct drain *d)
 static void drain_end(struct drain *d)
 {
 	drain_hand_over(d);
-	ctl_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o}]", "node", member_name(d->netd->member, d->node),
-				     "changed", d->changed || json_array_size(d->moved), "moved", d->moved,
-				     "stayed", values_of(d->stayed), "idle", values_of(d->idle)));
+	ctl_reply_ok(d->request,
+		     json_pack("[{s:s s:b s:O s:o s:o}]", "node", member_node_name(d->netd->member, d->node),
+			       "changed", d->changed || json_array_size(d->moved), "moved", d->moved,
+			       "stayed", values_of(d->stayed), "idle", values_of(d->idle)));
 	drain_free(d);
 }
 
@@ -132,7 +133,7 @@ static int drain_left(struct drain *d)
 	kddm_for_each(d->netd->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		count += strcmp(app, d->app) && is_pending(d, app, &v);
 	}
 	return count;
@@ -146,7 +147,7 @@ static bool drain_find(struct drain *d, struct app_value *v)
 	kddm_for_each(d->netd->sets.apps, obj)
 	{
 		object_read(obj, v, sizeof(*v));
-		objects_name(obj, d->app);
+		objects_key_to_name(obj, d->app);
 		if (is_pending(d, d->app, v) && !field_true(d->busy, d->app))
 			return true;
 	}
@@ -164,18 +165,19 @@ static const char *drain_tried_key(const struct drain *d, const char *node)
 static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
-		ctl_event(d->request,
-			  json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
-				    member_name(d->netd->member, d->target), "left", drain_left(d), "notice",
-				    strcmp(what, "moving")
-					    ? NULL
-					    : volumes_replacement_notice(d->netd, d->app, d->target)));
+		ctl_send_event(d->request,
+			       json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
+					 member_node_name(d->netd->member, d->target), "left", drain_left(d),
+					 "notice",
+					 strcmp(what, "moving")
+						 ? NULL
+						 : volumes_replacement_notice(d->netd, d->app, d->target)));
 }
 
 /* Record a refusal. If no other target remains, report this one as the reason. */
 static void drain_refused(struct drain *d, const char *reason, const char *remedy)
 {
-	json_object_set_new(d->tried, drain_tried_key(d, member_name(d->netd->member, d->target)),
+	json_object_set_new(d->tried, drain_tried_key(d, member_node_name(d->netd->member, d->target)),
 			    json_true());
 	json_object_set_new(d->refusal, d->app, json_pack("{ss ss*}", "reason", reason, "remedy", remedy));
 }
@@ -188,7 +190,7 @@ static bool drain_undecided(struct drain *d)
 {
 	struct move_value m;
 
-	return objects_move(&d->netd->sets, d->app, &m, NULL) && m.step != MOVE_ABORTED;
+	return objects_read_move(&d->netd->sets, d->app, &m, NULL) && m.step != MOVE_ABORTED;
 }
 
 static void drain_retry(uv_timer_t *t)
@@ -230,7 +232,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 	} else if (field_true(answer, "busy")) {
 		drain_postpone(d);
 		return;
-	} else if (objects_app(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
+	} else if (objects_read_app(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
 		drain_refused(d, error ? error : answer_why(status, NULL), field_string(answer, "remedy"));
 	}
@@ -241,7 +243,7 @@ static void drain_move(struct drain *d)
 {
 	json_t *request = json_pack("{ss si si}", "app", d->app, "node", (int)d->target, "max_pause_ms",
 				    d->max_pause_ms);
-	json_t *node = json_string(member_name(d->netd->member, d->target));
+	json_t *node = json_string(member_node_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))
 		drain_send_event(d, "moving");
@@ -257,7 +259,7 @@ static void drain_move(struct drain *d)
 static bool drain_fronts(struct drain *d)
 {
 	struct ipaddr addr;
-	enum datapath_handover is = datapath_front_handover(d->netd->datapath, d->node, &addr);
+	enum datapath_handover is = datapath_director_handover_state(d->netd->datapath, d->node, &addr);
 
 	if (is == HANDOVER_FAILED)
 		set_stayed(d, ipaddr_text(&addr), "a takeover hook fails on the next director",
@@ -348,8 +350,8 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	json_t *refusal = json_object_get(d->refusal, d->app);
 	struct app_value v;
 
-	if (!d->netd->datapath || d->closed || !member_drained(d->netd->member, d->node) ||
-	    !objects_app(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
+	if (!d->netd->datapath || d->closed || !member_node_is_drained(d->netd->member, d->node) ||
+	    !objects_read_app(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
 		d->target = node;
@@ -369,13 +371,13 @@ static void drain_choose(struct drain *d)
 {
 	uint64_t age_ms = uv_now(d->netd->loop) - d->since_ms;
 
-	place_choose(d->netd,
-		     &(struct place_query){.app = d->app,
-					   .occasion = RULES_DRAIN,
-					   .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
-					   .adjust = drain_close_tried,
-					   .done = drain_chosen,
-					   .arg = d});
+	place_choose_node(d->netd, &(struct place_query){.app = d->app,
+							 .occasion = RULES_DRAIN,
+							 .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms
+										      : SAMPLE_MS,
+							 .adjust = drain_close_tried,
+							 .done = drain_chosen,
+							 .arg = d});
 }
 
 static void drain_next(struct drain *d)
@@ -395,7 +397,7 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	found = drain_find(d, &v);
-	if (d->closed || !member_drained(d->netd->member, d->node) ||
+	if (d->closed || !member_node_is_drained(d->netd->member, d->node) ||
 	    (!found && !drain_take_postponed(d) && !drain_awaits(d))) {
 		drain_end(d);
 		return;
@@ -446,15 +448,15 @@ static uint32_t node_arg(struct netd *n, struct ctl_request *r, json_t *args, co
 {
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t node = name ? member_find(n->member, name) : member_self(n->member);
+	uint32_t node = name ? member_find_node(n->member, name) : member_own_number(n->member);
 
 	if (bad)
 		ctl_fail(r, CTL_USAGE, usage, "invalid node argument");
 	else if (!node)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
-	else if (member_witness(n->member, node))
+	else if (member_node_is_witness(n->member, node))
 		ctl_fail(r, CTL_FAILED, "a witness can be stopped without draining",
-			 "%s is a witness and does not run applications", member_name(n->member, node));
+			 "%s is a witness and does not run applications", member_node_name(n->member, node));
 	else
 		return node;
 	return 0;
@@ -475,7 +477,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 	*d = (struct drain){.netd = n,
 			    .request = r,
 			    .node = node,
-			    .changed = !member_drained(n->member, node),
+			    .changed = !member_node_is_drained(n->member, node),
 			    .until_boot = until_boot,
 			    .keep = !ctl_arg_bool(args, "rolling", &bad),
 			    .moved = json_array(),
@@ -492,7 +494,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;
 	ctl_on_close(r, drain_closed, d);
-	if (!member_drain(n->member, node, until_boot, drain_marked, d))
+	if (!member_set_drained(n->member, node, until_boot, drain_marked, d))
 		drain_marked(d, NULL);
 }
 
@@ -505,7 +507,8 @@ struct resume {
 
 static void resume_json(struct netd *n, struct ctl_request *r, uint32_t node, bool changed)
 {
-	ctl_ok(r, json_pack("[{s:s s:b}]", "node", member_name(n->member, node), "changed", changed));
+	ctl_reply_ok(r,
+		     json_pack("[{s:s s:b}]", "node", member_node_name(n->member, node), "changed", changed));
 }
 
 static void resume_done(void *arg, const struct member_error *error)
@@ -516,7 +519,7 @@ static void resume_done(void *arg, const struct member_error *error)
 		ctl_fail(rs->request, error->code, error->remedy, "%s", error->text);
 	else
 		resume_json(rs->netd, rs->request, rs->node,
-			    !rs->rolling || !member_drained(rs->netd->member, rs->node));
+			    !rs->rolling || !member_node_is_drained(rs->netd->member, rs->node));
 	free(rs);
 }
 
@@ -528,7 +531,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!node)
 		return;
-	if (!member_drained(n->member, node)) {
+	if (!member_node_is_drained(n->member, node)) {
 		resume_json(n, r, node, false);
 		return;
 	}
@@ -549,17 +552,18 @@ static void hand_over(struct netd *n, const char *name)
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
 	struct app_value v;
 
-	if (supervisor_state(k) == SUPERVISOR_MOVED && apps_started_here(n, name, &v))
-		supervisor_call(
-			k, json_pack("{ss ss}", "op", "handover", "node", member_name(n->member, v.node)), -1,
-			SUPERVISOR_MS, supervisor_ignore, NULL);
+	if (supervisor_state(k) == SUPERVISOR_MOVED && apps_is_started_here(n, name, &v))
+		supervisor_call(k,
+				json_pack("{ss ss}", "op", "handover", "node",
+					  member_node_name(n->member, v.node)),
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 
-	supervisors_each(apps_supervisors(n->apps), n, hand_over);
+	supervisors_for_each(apps_supervisors(n->apps), n, hand_over);
 	peer_call_answer(call, json_object());
 }
 
@@ -573,7 +577,7 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 
 	if (text && supervisor_state(k) == SUPERVISOR_MOVED)
 		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore, NULL);
+				supervisor_ignore_reply, NULL);
 	peer_call_answer(call, json_object());
 }
 
@@ -582,17 +586,17 @@ static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct netd *n = arg;
 	const char *app = field_string(request, "app");
 
-	peer_call_answer(call,
-			 json_pack("{si}", "connections",
-				   app && n->claims ? claims_group_connections(n->claims, app) : -EINVAL));
+	peer_call_answer(call, json_pack("{si}", "connections",
+					 app && n->claims ? claims_group_count_connections(n->claims, app)
+							  : -EINVAL));
 }
 
 int drain_start(struct netd *n)
 {
-	int err = peer_handle(n->peers, "handover", peer_handover_one, n)
-			  ?: peer_handle(n->peers, "drain-count", peer_count, n);
+	int err = peer_register_handler(n->peers, "handover", peer_handover_one, n)
+			  ?: peer_register_handler(n->peers, "drain-count", peer_count, n);
 
 	ctl_register(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
 	ctl_register(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
-	return err ?: peer_handle(n->peers, "drain-handover", peer_handover, n);
+	return err ?: peer_register_handler(n->peers, "drain-handover", peer_handover, n);
 }

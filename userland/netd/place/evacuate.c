@@ -46,7 +46,7 @@ static void next_app(struct netd *n);
 static uint32_t cut_off(struct netd *n)
 {
 	return n->datapath && member_status(n->member) == MEMBER_LIVE
-		       ? links_cut_off(n->datapath, member_self(n->member))
+		       ? links_cut_off_vips(n->datapath, member_own_number(n->member))
 		       : 0;
 }
 
@@ -55,15 +55,15 @@ static bool is_affected(struct netd *n, const char *app, struct app_value *v)
 {
 	struct move_value m;
 
-	return objects_app(&n->sets, app, v, NULL) && v->node == member_self(n->member) &&
+	return objects_read_app(&n->sets, app, v, NULL) && v->node == member_own_number(n->member) &&
 	       v->state == APP_RUNNING && !(v->flags & APP_FROZEN) &&
-	       (!objects_move(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
+	       (!objects_read_move(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
 	       cut_off(n) & links_used_by(n->datapath, app);
 }
 
 static bool can_serve(struct netd *n, uint32_t node)
 {
-	return !(links_used_by(n->datapath, evacuation.app) & ~links_working(n->datapath, node));
+	return !(links_used_by(n->datapath, evacuation.app) & ~links_working_vips(n->datapath, node));
 }
 
 /* ---- failover ---- */
@@ -76,12 +76,12 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 
 	json_object_foreach(answers, name, answer)
 	{
-		uint32_t node = member_find(n->member, name);
+		uint32_t node = member_find_node(n->member, name);
 
 		json_array_foreach(json_object_get(answer, "waiting"), i, row)
 		{
 			if (!strcmp(field_text(row, "app"), evacuation.app) && can_serve(n, node) &&
-			    !member_drained(n->member, node))
+			    !member_node_is_drained(n->member, node))
 				return true;
 		}
 	}
@@ -92,7 +92,7 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 static bool service_can_fail_over(struct netd *n, const struct app_value *v)
 {
 	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
-	const struct volume_value *volume = volume_of(volume_of_app(&n->sets, evacuation.app));
+	const struct volume_value *volume = volume_value_of(volume_of_app(&n->sets, evacuation.app));
 	const struct kddm_object *obj;
 
 	if (!(v->flags & APP_SERVICE) || !service ||
@@ -104,7 +104,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_value *v)
 
 		if (nodes_in_datapath(node) && can_serve(n, node->number) &&
 		    (!volume || volumes_can_start(n, volume, node->number)) &&
-		    !member_drained(n->member, node->number) &&
+		    !member_node_is_drained(n->member, node->number) &&
 		    constraints_check(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
 			    RULES_ALLOW)
 			return true;
@@ -125,7 +125,7 @@ static void on_standbys(void *arg, json_t *answers)
 			k,
 			json_pack("{ss ss}", "op", "refuse", "text",
 				  "the VIP's interface has no link on this node; another node takes over"),
-			-1, SUPERVISOR_MS, supervisor_ignore, NULL);
+			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 	next_app(n);
 }
@@ -152,7 +152,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 		return;
 	}
 	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
-		 member_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
+		 member_node_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
 		 error ?: answer_why(status, NULL));
 	try_target(n);
 }
@@ -172,7 +172,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		return;
 	}
 	log_notice("migrating application %s to %s, which has a link", evacuation.app,
-		   member_name(n->member, node));
+		   member_node_name(n->member, node));
 	evacuation.tried[evacuation.n_tried++] = node;
 	request = json_pack("{ss si}", "app", evacuation.app, "node", (int)node);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
@@ -201,7 +201,7 @@ static void try_target(struct netd *n)
 		next_app(n);
 	else if (evacuation.n_tried < TARGETS &&
 		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
-		place_choose(n, &query);
+		place_choose_node(n, &query);
 	else
 		fail_over(n);
 }
@@ -215,7 +215,7 @@ static void next_app(struct netd *n)
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		objects_name(obj, evacuation.app);
+		objects_key_to_name(obj, evacuation.app);
 		if (json_object_get(evacuation.handled, evacuation.app) ||
 		    !is_affected(n, evacuation.app, &v))
 			continue;

@@ -17,7 +17,7 @@ bool job_read(const struct kddm_object *obj, struct queued_job *job)
 	snprintf(job->name, sizeof(job->name), "%.*s", (int)(obj->key_len - prefix),
 		 (const char *)obj->key + prefix);
 	snprintf(text, sizeof(text), "%.*s", (int)obj->value_len, (const char *)obj->value);
-	if (!queue_parse(text, job))
+	if (!queue_parse_job(text, job))
 		return false;
 	job->order = job->order ?: obj->version;
 	return true;
@@ -27,12 +27,12 @@ int job_write(struct netd *n, struct kddm_batch *b, const struct queued_job *job
 {
 	const struct job_key key = job_key(job->name);
 	char text[QUEUE_TEXT_SIZE];
-	size_t len = queue_format(job, text);
+	size_t len = queue_format_job(job, text);
 
-	return kddm_grab(b, job_table(n), key.text, key.len, text, len, job->version, job->owner);
+	return kddm_grab_object(b, job_table(n), key.text, key.len, text, len, job->version, job->owner);
 }
 
 bool job_has_started(struct netd *n, const struct queued_job *job)
 {
-	return job->node && objects_app(&n->sets, job->name, NULL, NULL);
+	return job->node && objects_read_app(&n->sets, job->name, NULL, NULL);
 }

@@ -23,7 +23,7 @@
 
 #define FILES_RESERVED 512
 
-void jobs_supervisor_changed(struct netd *n, const char *name)
+void jobs_on_supervisor_changed(struct netd *n, const char *name)
 {
 	if (job_entry(n, name))
 		admission_recheck(name);
@@ -63,7 +63,7 @@ static void on_submitted(void *arg, const struct kddm_result *result)
 	else if (err < 0)
 		ctl_fail_status(s->request, err, s->job.name);
 	else
-		ctl_ok(s->request, json_pack("[{sI}]", "ticket", (json_int_t)result->index));
+		ctl_reply_ok(s->request, json_pack("[{sI}]", "ticket", (json_int_t)result->index));
 	submission_free(s);
 }
 
@@ -99,7 +99,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 	struct app_rules rules = s->job.rules;
 	const struct place_query query = {
 		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, place_close_all, on_checked, s};
-	const char *pin = s->job.pin ? member_name(n->member, s->job.pin) : NULL;
+	const char *pin = s->job.pin ? member_node_name(n->member, s->job.pin) : NULL;
 	enum rules_verdict verdict = app_rules_check(&rules, RULES_START, pin, false);
 
 	if (pin)
@@ -107,7 +107,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 	if (verdict != RULES_ALLOW)
 		on_checked(s, 0, PLAN_NEVER, app_rules_text(verdict));
 	else
-		place_choose(n, &query);
+		place_choose_node(n, &query);
 }
 
 /* Returns false after failing the request. A job that is submitted again keeps its place. */
@@ -120,7 +120,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	struct queued_job old;
 	bool queued = job_read(job_entry(n, name), &old);
 
-	job->owner = member_self(n->member);
+	job->owner = member_own_number(n->member);
 	job->uid = (uint32_t)ctl_arg_int(args, "uid", 0, INT32_MIN, UINT32_MAX, &bad);
 	job->since_ms = queued && again ? old.since_ms : (uint64_t)realtime_ms();
 	job->order = queued && again ? old.order : 0;
@@ -132,7 +132,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	else if (strlen(name) > JOB_NAME_LEN)
 		ctl_fail(r, CTL_USAGE, "use at most 59 characters (--name)",
 			 "%s: the name is too long for a job", name);
-	else if (queued ? old.owner != job->owner : !again && objects_app(&n->sets, name, NULL, NULL))
+	else if (queued ? old.owner != job->owner : !again && objects_read_app(&n->sets, name, NULL, NULL))
 		refuse_name(r, name);
 	else
 		return (again || constraints_nodes_exist(n, r, &job->rules)) &&
@@ -154,7 +154,7 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 {
 	unsigned int limit = member_setting_uint(n->member, "queue_max");
 
-	if (admission_queued() + arriving >= limit)
+	if (admission_count_queued() + arriving >= limit)
 		ctl_fail(r, CTL_FAILED, "wait until jobs have started, or run `netctl set queue_max N`",
 			 "the job queue is full: its limit is %u jobs", limit);
 	else if (admission_queued_here() + arriving >= own_limit())
@@ -212,12 +212,12 @@ static void add_row(struct listing *l, const struct queued_job *job, const char 
 {
 	struct member *m = l->netd->member;
 	json_t *o = json_pack("{ss ss ss? si sI sO ss so}", "job", job->name, "state", state, "node",
-			      job->node ? member_name(m, job->node) : NULL, "cpus", (int)job->rules.cpus,
+			      job->node ? member_node_name(m, job->node) : NULL, "cpus", (int)job->rules.cpus,
 			      "memory", (json_int_t)job->rules.memory, "user", user_name(l, job->uid),
-			      "origin", member_name(m, job->owner), "cmd",
+			      "origin", member_node_name(m, job->owner), "cmd",
 			      jsonline_string(job->cmd, SIZE_MAX));
 
-	ctl_time_set(o, "since", job->since_ms);
+	ctl_set_time_field(o, "since", job->since_ms);
 	json_array_append_new(l->rows, o);
 }
 
@@ -237,7 +237,7 @@ static void add_started(struct listing *l, const struct kddm_object *obj)
 				  .since_ms = v.since_ms,
 				  .rules = v.rules,
 				  .owner = v.caller ?: v.origin};
-	objects_name(obj, job.name);
+	objects_key_to_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
 	add_row(l, &job,
 		v.state == APP_STARTING ? "starting"
@@ -264,12 +264,12 @@ static void list_one(struct listing *l, const char *name)
 static void list_all(struct listing *l)
 {
 	struct kddm_set *table = job_table(l->netd);
-	_free_ struct queued_job *jobs = calloc(kddm_count(table) + 1, sizeof(*jobs));
+	_free_ struct queued_job *jobs = calloc(kddm_count_objects(table) + 1, sizeof(*jobs));
 	const struct kddm_object *obj;
 	size_t n = 0;
 
 	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj);
-	for (obj = kddm_first(table); obj && jobs; obj = kddm_next(table, obj))
+	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
 		n += job_read(obj, &jobs[n]);
 	queue_sort(jobs, n);
 	for (size_t i = 0; i < n; i++)
@@ -286,7 +286,7 @@ static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 	else
 		list_all(&l);
 	json_decref(l.user);
-	ctl_ok(r, l.rows);
+	ctl_reply_ok(r, l.rows);
 }
 
 int jobs_start(struct netd *n)

@@ -7,6 +7,6 @@ struct netd;
 
 int jobs_start(struct netd *n);
 /* Call when a supervisor has sent its hello or has exited, because a waiting job depends on both. */
-void jobs_supervisor_changed(struct netd *n, const char *name);
+void jobs_on_supervisor_changed(struct netd *n, const char *name);
 
 #endif

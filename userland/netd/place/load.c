@@ -252,7 +252,7 @@ static void begin(struct netd *n, int64_t window_ms)
 	load.apps = json_array();
 	kddm_for_each(n->sets.apps, obj)
 	{
-		if (obj->owner == member_self(n->member))
+		if (obj->owner == member_own_number(n->member))
 			json_array_append_new(load.apps, json_stringn(obj->key, obj->key_len));
 	}
 	uv_queue_work(n->loop, &load.work, measure, on_measured);
@@ -289,5 +289,5 @@ json_t *load_poll(struct netd *n)
 
 int load_start(struct netd *n)
 {
-	return peer_handle(n->peers, "load", peer_load, n);
+	return peer_register_handler(n->peers, "load", peer_load, n);
 }

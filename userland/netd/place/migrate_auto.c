@@ -32,7 +32,7 @@ static void search_end(struct search *s, uint32_t node, const char *reason)
 	if (!s->netd->moves) {
 		ctl_fail(s->request, CTL_FAILED, NULL, "netd is shutting down");
 	} else if (node) {
-		json_object_set_new(s->args, "node", json_string(member_name(s->netd->member, node)));
+		json_object_set_new(s->args, "node", json_string(member_node_name(s->netd->member, node)));
 		moves_migrate(s->netd, s->request, s->args);
 	} else {
 		ctl_fail(s->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s: %s", s->app,
@@ -61,7 +61,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	struct app_value v;
 	json_t *request;
 
-	if (!node || !objects_app(&s->netd->sets, s->app, &v, NULL)) {
+	if (!node || !objects_read_app(&s->netd->sets, s->app, &v, NULL)) {
 		search_end(s, s->tried[0] ?: node, reason);
 		return;
 	}
@@ -82,12 +82,12 @@ static void close_tried(void *arg, struct plan *p)
 
 static void search_next(struct search *s)
 {
-	place_choose(s->netd, &(struct place_query){.app = s->app,
-						    .occasion = RULES_MIGRATE,
-						    .age_ms = s->n_tried ? RETRY_MS : 0,
-						    .adjust = close_tried,
-						    .done = on_chosen,
-						    .arg = s});
+	place_choose_node(s->netd, &(struct place_query){.app = s->app,
+							 .occasion = RULES_MIGRATE,
+							 .age_ms = s->n_tried ? RETRY_MS : 0,
+							 .adjust = close_tried,
+							 .done = on_chosen,
+							 .arg = s});
 }
 
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
@@ -97,7 +97,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 
 	/* A node that is really called "auto" takes precedence. */
-	if (strcmp(node, "auto") || member_find(first.netd->member, node) ||
+	if (strcmp(node, "auto") || member_find_node(first.netd->member, node) ||
 	    !moves_resolve(first.netd, args, first.app, &bad)) {
 		moves_migrate(arg, r, args);
 		return;

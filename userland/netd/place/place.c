@@ -69,7 +69,7 @@ static const char *why_none(const struct choice *c, enum plan_outcome outcome)
 /* Any other node would first need a copy of the application's volume. */
 static bool choose_mirror(struct choice *c)
 {
-	const struct volume_value *v = volume_of(volume_of_app(&c->netd->sets, c->wanted.name));
+	const struct volume_value *v = volume_value_of(volume_of_app(&c->netd->sets, c->wanted.name));
 	struct plan *p = &c->survey.plan;
 	bool closed[NODES_MAX + 1], found;
 
@@ -79,7 +79,7 @@ static bool choose_mirror(struct choice *c)
 		closed[i] = p->nodes[i].closed;
 		p->nodes[i].closed |= p->nodes[i].number != v->mirror.node;
 	}
-	found = plan_choose(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
+	found = plan_choose_node(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed = closed[i];
 	return found;
@@ -111,14 +111,14 @@ static void on_choice_samples(void *arg, json_t *samples)
 		choice_end(c, PLAN_FOUND, "it has the mirror of the application's volume");
 		return;
 	}
-	outcome = plan_choose(p, c->app, c->query.occasion, &c->best.to);
+	outcome = plan_choose_node(p, c->app, c->query.occasion, &c->best.to);
 	if (outcome == PLAN_FOUND)
 		policy_ask(c->netd, &c->survey, c->query.occasion, c->app, on_policy, c);
 	else
 		choice_end(c, outcome, why_none(c, outcome));
 }
 
-void place_choose(struct netd *n, const struct place_query *query)
+void place_choose_node(struct netd *n, const struct place_query *query)
 {
 	struct choice *c = calloc(1, sizeof(*c));
 
@@ -167,8 +167,9 @@ static void on_placed(void *arg, uint32_t node, enum plan_outcome outcome, const
 	_free_ struct command *c = arg;
 
 	if (node)
-		ctl_ok(c->request,
-		       json_pack("[{ss ss}]", "node", member_name(c->netd->member, node), "reason", reason));
+		ctl_reply_ok(c->request,
+			     json_pack("[{ss ss}]", "node", member_node_name(c->netd->member, node), "reason",
+				       reason));
 	else
 		ctl_fail(c->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s", reason);
 }
@@ -183,7 +184,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
 	else if (constraints_nodes_exist(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
-		place_choose(arg, &q);
+		place_choose_node(arg, &q);
 }
 
 static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
@@ -207,7 +208,7 @@ static void on_load_samples(void *arg, json_t *samples)
 
 	if (samples) {
 		survey_build(c->netd, &s, samples, NULL);
-		ctl_ok(c->request, c->apps ? survey_apps_json(&s) : nodes_with_advice(c->netd, &s));
+		ctl_reply_ok(c->request, c->apps ? survey_apps_json(&s) : nodes_with_advice(c->netd, &s));
 		survey_free(&s);
 	} else {
 		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");

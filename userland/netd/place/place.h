@@ -25,7 +25,7 @@ struct place_query {
  * Asks the operator's policy, or else the planner. The query is copied. `done` is called exactly once,
  * possibly before this returns, and with PLAN_FULL if netd is shutting down.
  */
-void place_choose(struct netd *n, const struct place_query *query);
+void place_choose_node(struct netd *n, const struct place_query *query);
 /* An `adjust` function for a query that must not choose a node. The policy is then not asked. */
 void place_close_all(void *arg, struct plan *p);
 

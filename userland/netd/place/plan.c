@@ -44,7 +44,7 @@ static int by_group(const void *a, const void *b)
 		      (*(struct plan_app *const *)b)->rules.apart);
 }
 
-void plan_index(struct plan *p)
+void plan_build_index(struct plan *p)
 {
 	struct plan_app **members = calloc(p->n_apps + 1, sizeof(*members));
 	size_t n = 0, first = 0;
@@ -73,7 +73,7 @@ struct plan_node *plan_node(const struct plan *p, uint32_t number)
 	return NULL;
 }
 
-struct plan_node *plan_node_named(const struct plan *p, const char *name)
+struct plan_node *plan_find_node_by_name(const struct plan *p, const char *name)
 {
 	for (size_t i = 0; name && i < p->n_nodes; i++)
 		if (!strcmp(p->nodes[i].name, name))
@@ -96,7 +96,7 @@ double plan_memory_load(const struct plan_node *node, double extra)
 	return node->memory_total ? 100 * (node->memory + extra) / (double)node->memory_total : 0;
 }
 
-bool plan_overloaded(const struct plan *p, const struct plan_node *node)
+bool plan_node_is_overloaded(const struct plan *p, const struct plan_node *node)
 {
 	return plan_cpu_load(node, 0) > p->cpu_high || plan_memory_load(node, 0) > p->memory_high;
 }
@@ -106,12 +106,12 @@ static double smoothed(double now, double before)
 	return larger(now, (now + 2 * before) / 3);
 }
 
-void plan_filter(struct plan *p, const struct plan *before)
+void plan_smooth_load(struct plan *p, const struct plan *before)
 {
 	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
 		const struct plan_node *was = plan_node(before, node->number);
 
-		node->hot = plan_overloaded(p, node) ? 1 + (was ? was->hot : 0) : 0;
+		node->hot = plan_node_is_overloaded(p, node) ? 1 + (was ? was->hot : 0) : 0;
 		if (was && node->sample == PLAN_SAMPLED)
 			node->cpu = smoothed(node->cpu, was->cpu);
 	}
@@ -123,7 +123,7 @@ void plan_filter(struct plan *p, const struct plan *before)
 	}
 }
 
-void plan_apply(const struct plan_move *move)
+void plan_apply_move(const struct plan_move *move)
 {
 	struct plan_app *app = move->app;
 	struct plan_node *from = app->node, *to = move->to;
@@ -148,7 +148,7 @@ static uint64_t bit_of(const struct plan_node *node)
 	return 1ULL << node->number % 64;
 }
 
-void plan_exclude(const struct plan_move *move)
+void plan_exclude_node(const struct plan_move *move)
 {
 	move->app->refused |= bit_of(move->to);
 	move->app->examined = false;
@@ -193,8 +193,8 @@ static bool platforms_differ(const struct plan_node *from, const struct plan_nod
 	return from && from->platform && to->platform && strcmp(from->platform, to->platform) != 0;
 }
 
-const char *plan_refusal(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
-			 enum rules_occasion occasion)
+const char *plan_refusal_text(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
+			      enum rules_occasion occasion)
 {
 	enum rules_verdict verdict;
 
@@ -226,7 +226,7 @@ enum rank { RANK_FITS, RANK_BUSY, RANK_FULL, RANK_SILENT, RANK_NOT_APART, RANK_R
 static enum rank rank_of(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
 			 enum rules_occasion occasion)
 {
-	if (plan_refusal(p, app, to, occasion))
+	if (plan_refusal_text(p, app, to, occasion))
 		return RANK_REFUSED;
 	if (verdict_on(app, to, occasion) == RULES_NOT_APART)
 		return RANK_NOT_APART;
@@ -280,8 +280,8 @@ static bool could_take(const struct plan_app *app, const struct plan_node *to, e
 		(to->cpus && app->rules.cpus <= to->cpus && app->rules.memory <= to->memory_total));
 }
 
-enum plan_outcome plan_choose(const struct plan *p, const struct plan_app *app, enum rules_occasion occasion,
-			      struct plan_node **to)
+enum plan_outcome plan_choose_node(const struct plan *p, const struct plan_app *app,
+				   enum rules_occasion occasion, struct plan_node **to)
 {
 	*to = best_node(p, app, occasion, RANK_NOT_APART);
 	if (*to)
@@ -294,7 +294,7 @@ enum plan_outcome plan_choose(const struct plan *p, const struct plan_app *app, 
 
 /* ---- balancing ---- */
 
-const char *plan_fixed(const struct plan_app *app)
+const char *plan_why_app_is_fixed(const struct plan_app *app)
 {
 	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, NULL, false);
 
@@ -311,7 +311,7 @@ static bool repair(struct plan *p, struct plan_move *move)
 		if (app->examined)
 			continue;
 		app->examined = true;
-		verdict = plan_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
+		verdict = plan_why_app_is_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
 		move->app = app;
 		move->to = verdict == RULES_ALLOW ? NULL : best_node(p, app, RULES_BALANCE, RANK_FITS);
 		if (move->to) {
@@ -364,13 +364,13 @@ static bool relieve_node(struct plan *p, struct plan_node *from, bool memory, st
 	if (memory ? !lacks_memory(p, from) : plan_cpu_load(from, 0) <= p->cpu_high)
 		return false;
 	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
-		if (app->node != from || plan_fixed(app) || !is_worth_moving(app, memory))
+		if (app->node != from || plan_why_app_is_fixed(app) || !is_worth_moving(app, memory))
 			continue;
 		for (struct plan_node *to = p->nodes; to < p->nodes + p->n_nodes; to++) {
 			double cost = cost_of(p, app, to, memory);
 
 			if (cost < 0 || (least >= 0 && cost >= least) ||
-			    plan_refusal(p, app, to, RULES_BALANCE))
+			    plan_refusal_text(p, app, to, RULES_BALANCE))
 				continue;
 			least = cost;
 			move->app = app;
@@ -393,8 +393,8 @@ static bool relieve(struct plan *p, struct plan_move *move)
 		struct plan_node *worst = NULL;
 
 		for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-			if (!node->settled && node->hot >= PLAN_SUSTAINED && plan_overloaded(p, node) &&
-			    (!worst || load_of(node) > load_of(worst)))
+			if (!node->settled && node->hot >= PLAN_SUSTAINED &&
+			    plan_node_is_overloaded(p, node) && (!worst || load_of(node) > load_of(worst)))
 				worst = node;
 		if (!worst)
 			return false;
@@ -417,7 +417,8 @@ static bool reunite(struct plan *p, struct plan_move *move)
 	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
 		struct plan_node *to = peer_node(app);
 
-		if (!to || plan_fixed(app) || !fits(p, app, to) || plan_refusal(p, app, to, RULES_BALANCE))
+		if (!to || plan_why_app_is_fixed(app) || !fits(p, app, to) ||
+		    plan_refusal_text(p, app, to, RULES_BALANCE))
 			continue;
 		move->app = app;
 		move->to = to;
@@ -429,20 +430,20 @@ static bool reunite(struct plan *p, struct plan_move *move)
 	return false;
 }
 
-bool plan_next(struct plan *p, struct plan_move *move)
+bool plan_next_move(struct plan *p, struct plan_move *move)
 {
 	return repair(p, move) || relieve(p, move) || reunite(p, move);
 }
 
-const char *plan_stays(const struct plan *p, const struct plan_app *app)
+const char *plan_why_app_stays(const struct plan *p, const struct plan_app *app)
 {
 	const struct plan_node *node = app->node;
 
-	if (plan_fixed(app))
-		return plan_fixed(app);
+	if (plan_why_app_is_fixed(app))
+		return plan_why_app_is_fixed(app);
 	if (verdict_on(app, node, RULES_START) != RULES_ALLOW)
 		return "it breaks a rule, but no permitted node has room for it";
-	if (!plan_overloaded(p, node))
+	if (!plan_node_is_overloaded(p, node))
 		return peer_node(app) ? "the node of its localhost peer cannot take it"
 				      : "its node is not overloaded";
 	if (!is_worth_moving(app, lacks_memory(p, node)))

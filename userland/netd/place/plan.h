@@ -30,7 +30,7 @@ struct plan_node {
 	uint64_t memory_total, reserved_memory;
 	double cpu, memory; /* demand, including that of the applications */
 	unsigned int hot;   /* consecutive rounds above a limit */
-	bool settled;	    /* plan_next() found no further migration that relieves it */
+	bool settled;	    /* plan_next_move() found no further migration that relieves it */
 };
 
 struct plan_app {
@@ -39,14 +39,14 @@ struct plan_app {
 	struct plan_node *node; /* NULL if it has not started yet */
 	double cpu, memory;
 	const char *held; /* why the balancer must not migrate it now, or NULL */
-	uint64_t refused; /* nodes excluded by plan_exclude() */
+	uint64_t refused; /* nodes excluded by plan_exclude_node() */
 	bool shared;	  /* a backend of a load-balanced port */
 	/* Its localhost connections to other nodes, and their other end if that is the same for all. */
 	unsigned int split;
 	struct plan_app *peer;
 	struct plan_node *peer_node;
-	struct plan_app *next_apart; /* circular list of the group; set by plan_index() */
-	bool examined;		     /* plan_next() has checked its rules against its node */
+	struct plan_app *next_apart; /* circular list of the group; set by plan_build_index() */
+	bool examined;		     /* plan_next_move() has checked its rules against its node */
 };
 
 struct plan {
@@ -60,26 +60,26 @@ struct plan {
 };
 
 /* Sorts the applications by name and links the groups. Call it before anything else refers to them. */
-void plan_index(struct plan *p);
+void plan_build_index(struct plan *p);
 /* These return NULL if there is no such node or application. */
 struct plan_node *plan_node(const struct plan *p, uint32_t number);
-struct plan_node *plan_node_named(const struct plan *p, const char *name);
+struct plan_node *plan_find_node_by_name(const struct plan *p, const char *name);
 struct plan_app *plan_app(const struct plan *p, const char *name);
 
 /* Return the node's load, with `extra` added to its demand. */
 double plan_cpu_load(const struct plan_node *node, double extra);
 double plan_memory_load(const struct plan_node *node, double extra);
-bool plan_overloaded(const struct plan *p, const struct plan_node *node);
+bool plan_node_is_overloaded(const struct plan *p, const struct plan_node *node);
 
 /*
  * Counts the overloaded rounds, and smooths CPU demand so that it rises at once and falls slowly. `before`
  * is the previous round, and is empty for the first.
  */
-void plan_filter(struct plan *p, const struct plan *before);
+void plan_smooth_load(struct plan *p, const struct plan *before);
 
 /* Returns why `to` cannot take the application, or NULL if it can. Load is not considered. */
-const char *plan_refusal(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
-			 enum rules_occasion occasion);
+const char *plan_refusal_text(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
+			      enum rules_occasion occasion);
 
 enum plan_outcome {
 	PLAN_FOUND,
@@ -88,8 +88,8 @@ enum plan_outcome {
 };
 
 /* Chooses the node for a start, a drain or `migrate APP auto`. It accepts a busy node as a last resort. */
-enum plan_outcome plan_choose(const struct plan *p, const struct plan_app *app, enum rules_occasion occasion,
-			      struct plan_node **to);
+enum plan_outcome plan_choose_node(const struct plan *p, const struct plan_app *app,
+				   enum rules_occasion occasion, struct plan_node **to);
 
 struct plan_move {
 	struct plan_app *app;
@@ -99,16 +99,16 @@ struct plan_move {
 
 /*
  * Finds the most urgent balancing migration, and returns false if there is none. Before the next call,
- * pass it to plan_apply() or plan_exclude().
+ * pass it to plan_apply_move() or plan_exclude_node().
  */
-bool plan_next(struct plan *p, struct plan_move *move);
+bool plan_next_move(struct plan *p, struct plan_move *move);
 /* Accounts for a migration in the snapshot. */
-void plan_apply(const struct plan_move *move);
+void plan_apply_move(const struct plan_move *move);
 /* Records that the target has refused the application. */
-void plan_exclude(const struct plan_move *move);
+void plan_exclude_node(const struct plan_move *move);
 /* Returns why the balancer must not migrate the application to any node, or NULL. */
-const char *plan_fixed(const struct plan_app *app);
+const char *plan_why_app_is_fixed(const struct plan_app *app);
 /* Returns why the balancer leaves the application on its node. */
-const char *plan_stays(const struct plan *p, const struct plan_app *app);
+const char *plan_why_app_stays(const struct plan *p, const struct plan_app *app);
 
 #endif

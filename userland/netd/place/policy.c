@@ -32,9 +32,9 @@ bool policy_publish(struct netd *n, const char *key, const char *value)
 {
 	char old[POLICY_PROBLEM_SIZE];
 
-	if (!strcmp(value, member_conf(n->member, key, old, sizeof(old)) ?: "-"))
+	if (!strcmp(value, member_get_setting(n->member, key, old, sizeof(old)) ?: "-"))
 		return false;
-	member_conf_set(n->member, key, value, on_published, NULL);
+	member_set_setting(n->member, key, value, on_published, NULL);
 	return true;
 }
 
@@ -43,14 +43,15 @@ const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBL
 	char key[32];
 
 	snprintf(key, sizeof(key), "policy/%u", node);
-	return member_conf(n->member, key, text, POLICY_PROBLEM_SIZE) && strcmp(text, "-") ? text : NULL;
+	return member_get_setting(n->member, key, text, POLICY_PROBLEM_SIZE) && strcmp(text, "-") ? text
+												  : NULL;
 }
 
 static void set_problem(struct netd *n, const char *text)
 {
 	char key[32];
 
-	snprintf(key, sizeof(key), "policy/%u", member_self(n->member));
+	snprintf(key, sizeof(key), "policy/%u", member_own_number(n->member));
 	if (policy_publish(n, key, text ?: "-") && text)
 		log_warn(POLICY_PATH " %s", text);
 }
@@ -69,7 +70,7 @@ static void copy_text(char *out, size_t size, const char *text)
 struct plan_move policy_move(const struct plan *p, json_t *move)
 {
 	struct plan_move m = {.app = plan_app(p, field_string(move, "app")),
-			      .to = plan_node_named(p, field_string(move, "to"))};
+			      .to = plan_find_node_by_name(p, field_string(move, "to"))};
 
 	copy_text(m.reason, sizeof(m.reason), field_string(move, "reason") ?: "the policy chose the node");
 	return m;
@@ -93,7 +94,9 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 		return false;
 	}
 	held = m.app->held;
-	wrong = plan_refusal(p, r->app ?: m.app, m.to, r->occasion) ?: r->app ? NULL : plan_fixed(m.app);
+	wrong = plan_refusal_text(p, r->app ?: m.app, m.to, r->occasion)
+			?: r->app ? NULL
+				  : plan_why_app_is_fixed(m.app);
 	if (wrong) {
 		snprintf(why, POLICY_PROBLEM_SIZE, "cannot place %.63s on %.63s: %.100s", m.app->name,
 			 m.to->name, wrong);
@@ -102,9 +105,9 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 	if (r->app)
 		return check_moves(r, moves, i + 1, why);
 	back = (struct plan_move){.app = m.app, .to = m.app->node};
-	plan_apply(&m);
+	plan_apply_move(&m);
 	valid = check_moves(r, moves, i + 1, why);
-	plan_apply(&back);
+	plan_apply_move(&back);
 	m.app->held = held;
 	return valid;
 }
@@ -134,11 +137,11 @@ static void on_answer(void *arg, const struct spawn_result *result)
 static json_t *candidates(const struct run *r, const struct plan_app *app)
 {
 	const struct plan *p = &r->survey->plan;
-	bool open = r->app ? app == r->app : !plan_fixed(app);
+	bool open = r->app ? app == r->app : !plan_why_app_is_fixed(app);
 	json_t *names = json_array();
 
 	for (size_t i = 0; open && i < p->n_nodes; i++)
-		if (!plan_refusal(p, app, &p->nodes[i], r->occasion))
+		if (!plan_refusal_text(p, app, &p->nodes[i], r->occasion))
 			json_array_append_new(names, json_string(p->nodes[i].name));
 	return names;
 }
@@ -206,6 +209,6 @@ void policy_recheck(struct netd *n)
 {
 	char text[POLICY_PROBLEM_SIZE];
 
-	if (policy_problem(n, member_self(n->member), text))
+	if (policy_problem(n, member_own_number(n->member), text))
 		survey_ask(n, 0, SURVEY_RECENT_MS, on_recheck_samples, n);
 }

@@ -10,7 +10,7 @@
 #define ALL_NODES "*"
 #define NODES_LEN 128 /* a job with a longer list makes later jobs wait on all nodes */
 
-size_t queue_format(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
+size_t queue_format_job(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
 {
 	const char *nodes = *j->rules.nodes && strlen(j->rules.nodes) <= NODES_LEN ? j->rules.nodes
 										   : ALL_NODES;
@@ -23,7 +23,7 @@ size_t queue_format(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
 	return strlen(text);
 }
 
-bool queue_parse(const char *text, struct queued_job *j)
+bool queue_parse_job(const char *text, struct queued_job *j)
 {
 	int end = 0;
 
@@ -37,7 +37,7 @@ bool queue_parse(const char *text, struct queued_job *j)
 	return true;
 }
 
-int queue_compare(const void *a, const void *b)
+int queue_compare_jobs(const void *a, const void *b)
 {
 	const struct queued_job *x = a, *y = b;
 
@@ -47,10 +47,10 @@ int queue_compare(const void *a, const void *b)
 void queue_sort(struct queued_job *jobs, size_t n)
 {
 	if (n)
-		qsort(jobs, n, sizeof(*jobs), queue_compare);
+		qsort(jobs, n, sizeof(*jobs), queue_compare_jobs);
 }
 
-bool queue_could_use(const struct queued_job *job, const struct plan_node *node)
+bool queue_job_could_use_node(const struct queued_job *job, const struct plan_node *node)
 {
 	return !node->closed && (!job->pin || job->pin == node->number) && job->rules.cpus <= node->cpus &&
 	       job->rules.memory <= node->memory_total &&
@@ -60,7 +60,8 @@ bool queue_could_use(const struct queued_job *job, const struct plan_node *node)
 static bool has_room(const struct plan *p, const struct queued_job *job)
 {
 	for (const struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		if (queue_could_use(job, node) && node->reserved_cpus + job->rules.cpus <= node->cpus &&
+		if (queue_job_could_use_node(job, node) &&
+		    node->reserved_cpus + job->rules.cpus <= node->cpus &&
 		    node->reserved_memory + job->rules.memory <= node->memory_total)
 			return true;
 	return false;
@@ -69,10 +70,11 @@ static bool has_room(const struct plan *p, const struct queued_job *job)
 static void close_nodes(struct plan *p, const struct queued_job *job, bool usable)
 {
 	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		node->closed |= queue_could_use(job, node) == usable;
+		node->closed |= queue_job_could_use_node(job, node) == usable;
 }
 
-const struct queued_job *queue_next(struct plan *p, const struct queued_job *jobs, size_t n, uint32_t owner)
+const struct queued_job *queue_next_job(struct plan *p, const struct queued_job *jobs, size_t n,
+					uint32_t owner)
 {
 	const struct queued_job *job;
 

@@ -24,7 +24,7 @@ struct opening {
 
 static void answer(struct ctl_request *r, const char *node, const char *origin)
 {
-	ctl_ok(r, json_pack("[{ss ss}]", "node", node, "origin", origin));
+	ctl_reply_ok(r, json_pack("[{ss ss}]", "node", node, "origin", origin));
 }
 
 static void on_opened(void *arg, int status, int fd)
@@ -50,8 +50,8 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 		return;
 	}
 	o->request = r;
-	snprintf(o->node, sizeof(o->node), "%s", member_name(n->member, node));
-	snprintf(o->origin, sizeof(o->origin), "%s", member_self_name(n->member));
+	snprintf(o->node, sizeof(o->node), "%s", member_node_name(n->member, node));
+	snprintf(o->origin, sizeof(o->origin), "%s", member_own_name(n->member));
 	hello = json_object();
 	peer_stream_open(n->peers, node, "start", hello, on_opened, o);
 	json_decref(hello);
@@ -66,9 +66,9 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!node)
 		return;
-	if (node == member_self(n->member))
+	if (node == member_own_number(n->member))
 		answer(r, name, name);
-	else if (!member_alive(n->member, node))
+	else if (!member_node_is_alive(n->member, node))
 		ctl_fail(r, CTL_FAILED, "choose another node, or use --node auto", "node %s is not up", name);
 	else
 		open_stream(n, r, node);
@@ -85,7 +85,7 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 	int err = spawn(n->loop, &(struct spawn){argv, .input_fd = stream}, NULL);
 
 	if (err)
-		log_err("cannot run ssi-run for %s: %s", member_name(n->member, from), strerror(-err));
+		log_err("cannot run ssi-run for %s: %s", member_node_name(n->member, from), strerror(-err));
 }
 
 int start_on_start(struct netd *n)

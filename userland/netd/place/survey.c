@@ -90,7 +90,7 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 	snprintf(node->name, sizeof(node->name), "%s", info->name);
 	node->number = info->number;
 	node->closed = (info->flags & NODE_AWAY) || member_refuses_apps(n->member, info->number) ||
-		       links_cut_off(n->datapath, info->number);
+		       links_cut_off_vips(n->datapath, info->number);
 	node->cpus = (unsigned int)field_number(sample, "cpus");
 	node->memory_total = (uint64_t)field_number(sample, "memory_total");
 	node->cpu = field_number(sample, "cpu");
@@ -101,7 +101,7 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 
 static const char *why_held(struct netd *n, const char *name, const struct app_value *v)
 {
-	if (objects_move(&n->sets, name, NULL, NULL))
+	if (objects_read_move(&n->sets, name, NULL, NULL))
 		return "it is being migrated";
 	if (v->state != APP_RUNNING)
 		return "it is still starting";
@@ -121,8 +121,8 @@ static void add_app(struct netd *n, struct plan *p, const struct kddm_object *ob
 	bool moving;
 
 	object_read(obj, &v, sizeof(v));
-	objects_name(obj, app->name);
-	moving = objects_move(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
+	objects_key_to_name(obj, app->name);
+	moving = objects_read_move(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
 	app->node = plan_node(p, moving ? m.dst : v.node);
 	if (!app->node)
 		return;
@@ -171,8 +171,8 @@ void survey_build(struct netd *n, struct survey *s, json_t *samples, const struc
 	struct plan *p = &s->plan;
 
 	s->samples = json_incref(samples);
-	*p = (struct plan){.nodes = zeroed(kddm_count(nodes) + 1, sizeof(*p->nodes)),
-			   .apps = zeroed(kddm_count(n->sets.apps) + 1, sizeof(*p->apps)),
+	*p = (struct plan){.nodes = zeroed(kddm_count_objects(nodes) + 1, sizeof(*p->nodes)),
+			   .apps = zeroed(kddm_count_objects(n->sets.apps) + 1, sizeof(*p->apps)),
 			   .cpu_high = member_setting_uint(n->member, "balance_high"),
 			   .memory_high = member_setting_uint(n->member, "balance_memory_high"),
 			   .serves = serves,
@@ -185,7 +185,7 @@ void survey_build(struct netd *n, struct survey *s, json_t *samples, const struc
 	kddm_for_each(n->sets.apps, obj) add_app(n, p, obj);
 	if (start)
 		p->apps[p->n_apps++] = *start;
-	plan_index(p);
+	plan_build_index(p);
 	for (size_t i = 0; i < p->n_nodes; i++)
 		add_usage(p, &p->nodes[i], json_object_get(samples, p->nodes[i].name));
 }
@@ -250,7 +250,8 @@ json_t *survey_apps_json(const struct survey *s)
 		const char *node = app->node ? app->node->name : "";
 		json_t *sampled = json_object_get(json_object_get(s->samples, node), "apps");
 		json_t *o = json_pack("{ss ss sb so}", "app", app->name, "node", node, "movable",
-				      app->node && !plan_fixed(app), "rules", app_rules_json(&app->rules));
+				      app->node && !plan_why_app_is_fixed(app), "rules",
+				      app_rules_json(&app->rules));
 
 		put_usage(o, json_object_get(sampled, app->name), app->cpu);
 		json_array_append_new(list, o);

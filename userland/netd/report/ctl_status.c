@@ -106,13 +106,13 @@ static void check_drained(struct netd *n, json_t *problems)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_LEFT || !member_drained(n->member, info->number))
+		if (info->state == NODE_LEFT || !member_node_is_drained(n->member, info->number))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s` when its maintenance is finished",
 			 info->name);
 		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
 			info->name);
-		if (!apps_waiting_restarts(n, info->number, apps))
+		if (!apps_list_waiting_restarts(n, info->number, apps))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s`, or use ssi-run on another node",
 			 info->name);
@@ -145,7 +145,7 @@ static void check_safety(struct netd *n, const struct member_cluster *c, json_t 
 				       "check `netctl set voters`"
 				     : "add a third node, which may be a witness: `netctl join --witness`",
 			"%s is the only voter: if it fails, the cluster loses its quorum",
-			member_name(n->member, c->leader));
+			member_node_name(n->member, c->leader));
 	else if (c->voters == 1)
 		problem(problems, "notice",
 			"add nodes: run `netctl token` here and `netctl join` on the new node",
@@ -199,7 +199,7 @@ static void check_apps(struct netd *n, json_t *problems)
 			 "see `netctl logs %.*s`; it is terminated if the failures continue",
 			 (int)obj->key_len, (const char *)obj->key);
 		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check%s%s",
-			(int)obj->key_len, (const char *)obj->key, member_name(n->member, v.node),
+			(int)obj->key_len, (const char *)obj->key, member_node_name(n->member, v.node),
 			why ? ": " : "", json_string_value(why) ?: "");
 		json_decref(why);
 	}
@@ -233,22 +233,22 @@ static json_int_t count_ports(const struct netd *n)
 
 static void add_counts(struct netd *n, json_t *o)
 {
-	json_object_set_new(o, "vips", json_integer(kddm_count(n->sets.vips)));
+	json_object_set_new(o, "vips", json_integer(kddm_count_objects(n->sets.vips)));
 	json_object_set_new(o, "ports", json_integer(count_ports(n)));
-	json_object_set_new(o, "apps", json_integer(kddm_count(n->sets.apps)));
-	json_object_set_new(o, "moves", json_integer(kddm_count(n->sets.moves)));
+	json_object_set_new(o, "apps", json_integer(kddm_count_objects(n->sets.apps)));
+	json_object_set_new(o, "moves", json_integer(kddm_count_objects(n->sets.moves)));
 }
 
 static void add_cluster(struct netd *n, const struct member_cluster *c, json_t *o)
 {
 	json_t *cluster = json_pack("{s:s, s:s, s:b, s:b, s:s, s:I, s:i, s:i, s:i, s:i, s:i, s:I, s:I, s:I}",
 				    "cluster", c->id, "transport", c->transport ?: "", "secure", !c->insecure,
-				    "quorum", c->quorum, "leader", member_name(n->member, c->leader), "term",
-				    (json_int_t)c->term, "nodes", (int)c->nodes, "nodes_up", (int)c->up,
-				    "voters", (int)c->voters, "voters_up", (int)c->voters_up, "lease_ms",
-				    (int)c->lease_ms, "lease_left_ms", (json_int_t)c->lease_left_ms,
-				    "log_index", (json_int_t)c->commit_index, "applied_index",
-				    (json_int_t)c->applied_index);
+				    "quorum", c->quorum, "leader", member_node_name(n->member, c->leader),
+				    "term", (json_int_t)c->term, "nodes", (int)c->nodes, "nodes_up",
+				    (int)c->up, "voters", (int)c->voters, "voters_up", (int)c->voters_up,
+				    "lease_ms", (int)c->lease_ms, "lease_left_ms",
+				    (json_int_t)c->lease_left_ms, "log_index", (json_int_t)c->commit_index,
+				    "applied_index", (json_int_t)c->applied_index);
 
 	json_object_set_new(o, "generation", json_integer(c->generation));
 
@@ -279,7 +279,7 @@ json_t *ctl_status_object(struct netd *n)
 	struct member_cluster c;
 
 	json_object_set_new(o, "node",
-			    s == MEMBER_IDLE ? json_null() : json_string(member_self_name(n->member)));
+			    s == MEMBER_IDLE ? json_null() : json_string(member_own_name(n->member)));
 	json_object_set_new(o, "state", json_string(member_status_name(s)));
 	json_object_set_new(o, "version", json_string(SSI_VERSION));
 	if (s == MEMBER_IDLE) {
@@ -289,27 +289,27 @@ json_t *ctl_status_object(struct netd *n)
 		set_condition(o, problems);
 		return o;
 	}
-	member_cluster(n->member, &c);
+	member_describe_cluster(n->member, &c);
 	add_cluster(n, &c, o);
 	add_counts(n, o);
 	check_member(n, &c, problems);
-	fence_problems(n, problems);
+	fence_list_problems(n, problems);
 	pauses = freeze_watch_list(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
-	datapath = n->datapath ? datapath_status(n->datapath) : NULL;
+	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;
 	if (datapath) {
 		check_datapath(n, datapath, problems);
 		json_object_set_new(o, "datapath", datapath);
 	}
 	if (s != MEMBER_FENCED && c.voters) { /* a fenced node's view of the cluster is stale */
-		member_each(n->member, check_node, problems);
+		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
-		volumes_problems(n, problems);
-		service_problems(n, problems);
+		volumes_list_problems(n, problems);
+		service_list_problems(n, problems);
 		check_apps(n, problems);
-		constraints_problems(n, problems);
+		constraints_list_problems(n, problems);
 		check_policy(n, problems);
 	}
 	set_condition(o, problems);

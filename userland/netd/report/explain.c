@@ -43,14 +43,14 @@ static uint64_t now_jiffies(struct datapath *dp)
 	uint64_t jiffies = 0;
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
-	if (dip_bpf_jiffies(datapath_bpf(dp), ts.tv_sec * 1000000000ull + ts.tv_nsec, &jiffies))
+	if (dip_bpf_time_to_jiffies(datapath_get_bpf(dp), ts.tv_sec * 1000000000ull + ts.tv_nsec, &jiffies))
 		return UINT64_MAX; /* without a clock, treat the lease as expired */
 	return jiffies;
 }
 
 static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 {
-	struct dip_mem *mem = dip_bpf_mem(datapath_bpf(dp));
+	struct dip_mem *mem = dip_bpf_get_tables(datapath_get_bpf(dp));
 	struct dip_tables t = {mem->conf, mem->ports, mem->flows, mem->flow_mask, mem->groups};
 	struct dip_flow f = {
 		.raddr = ipaddr_dip(&q->client),
@@ -82,7 +82,7 @@ static struct dip_result resolve_backend_verdict(struct datapath *dp, const stru
 				  .port = q->port,
 				  .rport = q->client_port};
 	uint64_t bytes;
-	bool has = q->client_port && !sockdiag_received(datapath_diag(dp), &s, &bytes);
+	bool has = q->client_port && !sockdiag_received(datapath_get_sock_diag(dp), &s, &bytes);
 
 	if ((r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_DOUBT) && !has)
 		return r; /* this verdict holds unless another node has the connection */
@@ -102,7 +102,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 				 json_pack("{ss,si}", "error", "malformed request", "code", CTL_FAILED));
 		return;
 	}
-	if (datapath_bpf(dp))
+	if (datapath_get_bpf(dp))
 		r = steer(dp, &q);
 	if (r.verdict == DIP_LOOK)
 		r = resolve_backend_verdict(dp, &q, r);
@@ -164,7 +164,7 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
 
 	if (obj && port_is_ring(obj)) /* use the claim of the backend that gets the client */
-		return *node ? datapath_group_member_on(n->datapath, &k, member_find(n->member, node), 0)
+		return *node ? datapath_group_member_on(n->datapath, &k, member_find_node(n->member, node), 0)
 			     : NULL;
 	if (obj)
 		return obj;
@@ -181,7 +181,7 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 /* The port has no listener, but a node may have leased it as an ephemeral port. */
 static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 {
-	uint32_t lessee = vips_find(dp, &q->vip) ? ephemeral_ports_lessee(dp, q->port) : 0;
+	uint32_t lessee = vips_find(dp, &q->vip) ? ephemeral_ports_find_lessee(dp, q->port) : 0;
 
 	if (!lessee)
 		return;
@@ -227,7 +227,7 @@ static json_t *per_node_verdicts(json_t *answers)
 static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct explain_request *r = arg;
-	const char *own = member_self_name(r->netd->member), *node;
+	const char *own = member_own_name(r->netd->member), *node;
 	json_t *answer = NULL, *o;
 
 	node = select_decisive_reply(answers, own, &answer);
@@ -239,7 +239,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 		json_object_set_new(o, "checks", json_array());
 	add_claim(r->netd, &r->q, o);
 	json_object_set_new(o, "nodes", per_node_verdicts(answers));
-	ctl_ok(r->ctl, json_pack("[o]", o));
+	ctl_reply_ok(r->ctl, json_pack("[o]", o));
 	free(r);
 }
 
@@ -267,5 +267,5 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 int explain_start(struct netd *n)
 {
 	ctl_register(n->ctl, "explain", CTL_MEMBER, cmd_explain, n);
-	return peer_handle(n->peers, "explain", on_explain, n);
+	return peer_register_handler(n->peers, "explain", on_explain, n);
 }

@@ -58,10 +58,10 @@ static void listener_fn(void *arg, const struct sockdiag_sock *s)
 static void check_listener(struct datapath *dp, const struct vip *v, uint8_t proto, uint16_t port,
 			   json_t *list)
 {
-	struct listener l = {.vip = vips_addr(v), .port = port};
+	struct listener l = {.vip = vip_ip_address(v), .port = port};
 	char text[160];
 	uint32_t states = proto == IPPROTO_TCP ? SOCKDIAG_LISTEN : SOCKDIAG_UDP;
-	int err = sockdiag_dump(datapath_diag(dp), proto, states, listener_fn, &l);
+	int err = sockdiag_dump(datapath_get_sock_diag(dp), proto, states, listener_fn, &l);
 
 	if (err && l.found < 2) {
 		add_dump_failure(list, err, port);
@@ -95,14 +95,14 @@ static void match_outgoing_socket(void *arg, const struct sockdiag_sock *s)
 	if (s->rport)
 		c->found = ipaddr_equal(&s->addr, &c->vip) && ipaddr_equal(&s->raddr, &c->client);
 	else
-		c->found = s->proto == IPPROTO_UDP && claims_procs_app(s->cgroup, app);
+		c->found = s->proto == IPPROTO_UDP && claims_find_app_of_cgroup(s->cgroup, app);
 }
 
 static void check_source_port(struct datapath *dp, const struct vip *v, const struct ipaddr *client,
 			      uint8_t proto, uint16_t port, json_t *list)
 {
-	struct call c = {.vip = vips_addr(v), .client = *client, .port = port};
-	int err = sockdiag_dump(datapath_diag(dp), proto, SOCKDIAG_ALL, match_outgoing_socket, &c);
+	struct call c = {.vip = vip_ip_address(v), .client = *client, .port = port};
+	int err = sockdiag_dump(datapath_get_sock_diag(dp), proto, SOCKDIAG_ALL, match_outgoing_socket, &c);
 
 	if (err && !c.found) {
 		add_dump_failure(list, err, port);
@@ -111,7 +111,7 @@ static void check_source_port(struct datapath *dp, const struct vip *v, const st
 	add(list, "listener", c.found,
 	    c.found ? "a program on this node uses the port as a source port"
 		    : "no server in the cluster listens on the port",
-	    ephemeral_ports_gives(dp, port)
+	    ephemeral_ports_released_on_request(dp, port)
 		    ? "start the server with ssi-run on any node, or see `netctl port add`"
 		    : "start the server with ssi-run on this node, which has leased the "
 		      "port as an ephemeral port");
@@ -121,7 +121,7 @@ static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16
 {
 	const struct port_key k = {.vip = v->value.index, .proto = proto, .port = port};
 
-	return ephemeral_ports_lessee(n->datapath, port) && !kddm_find(n->sets.ports, &k, sizeof(k));
+	return ephemeral_ports_find_lessee(n->datapath, port) && !kddm_find(n->sets.ports, &k, sizeof(k));
 }
 
 static void check_application(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port, json_t *list)
@@ -135,7 +135,7 @@ static void check_application(struct netd *n, const struct vip *v, uint8_t proto
 	if (!obj)
 		return;
 	object_read(obj, &pv, sizeof(pv));
-	if (!objects_app(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
+	if (!objects_read_app(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
 		return;
 	snprintf(text, sizeof(text), "%s was frozen with `netctl freeze`", pv.app);
 	snprintf(remedy, sizeof(remedy), "netctl thaw %s", pv.app);
@@ -164,7 +164,7 @@ static void check_return_route(struct datapath *dp, const struct vip *v, const s
 			       json_t *list)
 {
 	struct rtnl_link back = {};
-	struct rtnl *rtnl = datapath_rtnl(dp);
+	struct rtnl *rtnl = datapath_get_rtnl(dp);
 	char text[160];
 	int oif = 0, err = rtnl_route_get(rtnl, client, &oif);
 
@@ -218,10 +218,11 @@ static void check_firewall(uint8_t family, uint8_t proto, uint16_t port, json_t 
 static void check_local(struct netd *n, const struct vip *v, const struct ipaddr *client, uint8_t proto,
 			json_t *list)
 {
-	const struct ipaddr vip = vips_addr(v);
-	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
-				? explain_local(datapath_node_name(n->datapath, datapath_self(n->datapath)))
-				: NULL;
+	const struct ipaddr vip = vip_ip_address(v);
+	json_t *check =
+		proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
+			? explain_local(datapath_node_name(n->datapath, datapath_own_node(n->datapath)))
+			: NULL;
 
 	if (check)
 		json_array_append_new(list, check);

@@ -60,10 +60,10 @@ static enum MHD_Result reply_readiness(struct netd *n, struct MHD_Connection *c)
 
 	if (member_status(n->member) != MEMBER_LIVE)
 		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "this node holds no lease\n");
-	if (member_witness(n->member, member_self(n->member)))
+	if (member_node_is_witness(n->member, member_own_number(n->member)))
 		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE,
 				  "this node is a witness and serves no traffic\n");
-	status = n->datapath ? datapath_status(n->datapath) : NULL;
+	status = n->datapath ? datapath_status_json(n->datapath) : NULL;
 	problem = json_object_get(status, "problem");
 	ready = status && !json_string_length(problem);
 	json_decref(status);

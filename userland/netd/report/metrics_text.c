@@ -80,7 +80,7 @@ static void put_nodes(FILE *f, struct netd *n)
 {
 	struct node_counts c = {};
 
-	member_each(n->member, count_node, &c);
+	member_for_each_node(n->member, count_node, &c);
 	family(f, "nodes", "gauge", "Number of cluster nodes by state, as seen from this node");
 	fprintf(f,
 		"netssi_nodes{state=\"up\"} %u\nnetssi_nodes{state=\"joining\"} "
@@ -97,12 +97,12 @@ static void put_member(FILE *f, struct netd *n)
 	put_state(f, n);
 	if (member_status(n->member) == MEMBER_IDLE)
 		return;
-	member_cluster(n->member, &c);
+	member_describe_cluster(n->member, &c);
 	put_nodes(f, n);
 	gauge(f, "quorum", "1 if this node holds a lease, 0 if it is cut off and fenced", c.quorum);
 	gauge(f, "leader", "1 if this node is the Raft leader", member_is_leader(n->member));
 	gauge(f, "witness", "1 if this node is a witness, which only votes and serves no VIP",
-	      member_witness(n->member, member_self(n->member)));
+	      member_node_is_witness(n->member, member_own_number(n->member)));
 	gauge(f, "lease_left_seconds", "Time until this node's lease expires unless it is renewed",
 	      c.lease_left_ms / 1e3);
 	gauge(f, "lease_seconds", "Full duration of a lease", c.lease_ms / 1e3);
@@ -156,7 +156,8 @@ static void put_objects(FILE *f, struct netd *n)
 
 	family(f, "objects", "gauge", "Number of objects in each replicated table");
 	for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
-		fprintf(f, "netssi_objects{set=\"%s\"} %zu\n", sets[i].set, (size_t)kddm_count(sets[i].kddm));
+		fprintf(f, "netssi_objects{set=\"%s\"} %zu\n", sets[i].set,
+			(size_t)kddm_count_objects(sets[i].kddm));
 }
 
 /* As with ports, each node reports only its own applications. */
@@ -172,9 +173,9 @@ static void put_apps(FILE *f, struct netd *n)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node != member_self(n->member) || !(v.flags & APP_CHECKED))
+		if (v.node != member_own_number(n->member) || !(v.flags & APP_CHECKED))
 			continue;
-		objects_name(obj, name);
+		objects_key_to_name(obj, name);
 		fputs("netssi_app_serves{", f);
 		label(f, "app", name, true);
 		fprintf(f, "} %d\n", !(v.flags & APP_FAILING));
@@ -214,7 +215,7 @@ static void put_volumes(FILE *f, struct netd *n)
 		 "Blocks or inodes in use, whichever is higher; 0 if unknown"},
 	};
 
-	put_rows(f, families, sizeof(families) / sizeof(*families), volumes_json(n), "volume");
+	put_rows(f, families, sizeof(families) / sizeof(*families), volumes_to_json(n), "volume");
 }
 
 static void put_services(FILE *f, struct netd *n)
@@ -233,7 +234,7 @@ static void put_services(FILE *f, struct netd *n)
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (service_is_definition(obj))
-			json_array_append_new(rows, service_json(n, obj));
+			json_array_append_new(rows, service_to_json(n, obj));
 	}
 	put_rows(f, families, sizeof(families) / sizeof(*families), rows, "service");
 }
@@ -323,17 +324,17 @@ static void put_reach(FILE *f, struct netd *n)
 	family(f, "vip_reachable", "gauge",
 	       "0 if other nodes' tests show that clients cannot reach the VIP on this node");
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = vips_at(n->datapath, i);
+		const struct vip *v = vips_find_by_index(n->datapath, i);
 		enum reach_cause cause;
 		struct ipaddr addr;
 
 		if (!v || !v->exposed)
 			continue;
-		addr = vips_addr(v);
+		addr = vip_ip_address(v);
 		cause = reach_fault_of(n->datapath, v).cause;
 		fputs("netssi_vip_reachable{", f);
 		label(f, "vip", ipaddr_text(&addr), true);
-		label(f, "node", member_self_name(n->member), false);
+		label(f, "node", member_own_name(n->member), false);
 		label(f, "cause", reach_cause_name(cause), false);
 		fprintf(f, "} %d\n", !cause);
 	}
@@ -375,7 +376,7 @@ static void put_datapath(FILE *f, struct netd *n)
 	unsigned int exposed = 0;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = vips_at(n->datapath, i);
+		const struct vip *v = vips_find_by_index(n->datapath, i);
 
 		exposed += v && v->exposed;
 	}
@@ -396,7 +397,7 @@ static void put_self(FILE *f, struct netd *n)
 
 	family(f, "info", "gauge", "Node name and version of this netd");
 	fputs("netssi_info{", f);
-	label(f, "node", member_self_name(n->member), true);
+	label(f, "node", member_own_name(n->member), true);
 	label(f, "version", SSI_VERSION, false);
 	fputs("} 1\n", f);
 	if (statm && fscanf(statm, "%*u %lu", &pages) == 1)

@@ -118,7 +118,7 @@ static json_t *process_json(const char *app, pid_t pid)
 		      (json_int_t)((stat.user_ticks + stat.system_ticks) * 1000 / (unsigned long)tick),
 		      "memory", (json_int_t)stat.resident_pages * sysconf(_SC_PAGESIZE), "threads",
 		      (int)stat.threads, "command", command_of(pid, stat.comm));
-	ctl_time_set(o, "since", boot_ms() + stat.start_ticks * 1000 / (unsigned long)tick);
+	ctl_set_time_field(o, "since", boot_ms() + stat.start_ticks * 1000 / (unsigned long)tick);
 	return o;
 }
 
@@ -191,7 +191,7 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node == member_self(n->member))
+		if (v.node == member_own_number(n->member))
 			json_array_append_new(l->apps, json_stringn(obj->key, obj->key_len));
 	}
 	if (uv_queue_work(n->loop, &l->work, scan_worker, on_scan_done) < 0)
@@ -225,7 +225,7 @@ static void on_nodes_replied(void *request, json_t *answers)
 	const char *node;
 
 	json_object_foreach(answers, node, answer) add_node(list, node, answer);
-	ctl_ok(request, list);
+	ctl_reply_ok(request, list);
 }
 
 static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
@@ -240,5 +240,5 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 int processes_start(struct netd *n)
 {
 	ctl_register(n->ctl, "ps", CTL_MEMBER, cmd_ps, n);
-	return peer_handle(n->peers, "processes", peer_processes, n);
+	return peer_register_handler(n->peers, "processes", peer_processes, n);
 }

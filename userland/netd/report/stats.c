@@ -28,7 +28,7 @@
 
 static const char *vip_text(const struct vip *v)
 {
-	struct ipaddr a = vips_addr(v);
+	struct ipaddr a = vip_ip_address(v);
 
 	return ipaddr_text(&a);
 }
@@ -52,14 +52,14 @@ static void add_reasons(json_t *list, const char *vip, const struct dip_stats *s
 
 json_t *stats_reasons(struct netd *n)
 {
-	struct dip_bpf *bpf = datapath_bpf(n->datapath);
+	struct dip_bpf *bpf = datapath_get_bpf(n->datapath);
 	json_t *list = json_array();
 	struct dip_stats s;
 
 	if (!bpf)
 		return list;
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = vips_at(n->datapath, i);
+		const struct vip *v = vips_find_by_index(n->datapath, i);
 
 		if (v && v->exposed && !dip_bpf_stats_of(bpf, (unsigned int)v->slot, &s))
 			add_reasons(list, vip_text(v), &s);
@@ -79,13 +79,13 @@ json_t *stats_reasons(struct netd *n)
 static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_object *obj)
 {
 	const struct port_key *k = obj->key;
-	const struct vip *v = vips_at(n->datapath, k->vip);
+	const struct vip *v = vips_find_by_index(n->datapath, k->vip);
 	struct dip_port_stats s;
 	struct port_value pv;
 
 	/* For a load-balanced port, a node counts only the traffic of its own backend. */
 	if (!v || !v->exposed || port_is_ring(obj) ||
-	    (port_is_member(obj) && obj->owner != datapath_self(n->datapath)) ||
+	    (port_is_member(obj) && obj->owner != datapath_own_node(n->datapath)) ||
 	    dip_bpf_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
 		return NULL;
 	object_read(obj, &pv, sizeof(pv));
@@ -98,7 +98,7 @@ static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_o
 
 json_t *stats_ports(struct netd *n)
 {
-	struct dip_bpf *bpf = datapath_bpf(n->datapath);
+	struct dip_bpf *bpf = datapath_get_bpf(n->datapath);
 	const struct kddm_object *obj;
 	json_t *list = json_array(), *row;
 
@@ -137,7 +137,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 	{
 		error = field_string(answer, "error");
 		if (error && !r->one)
-			ctl_event(r->ctl, json_pack("{ss,ss}", "node", node, "missing", error));
+			ctl_send_event(r->ctl, json_pack("{ss,ss}", "node", node, "missing", error));
 		json_array_foreach(json_object_get(answer, "stats"), i, item)
 		{
 			json_t *o = json_pack("{ss}", "node", node);
@@ -150,7 +150,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 		ctl_fail(r->ctl, CTL_FAILED, "see `netctl nodes`", "%s", error);
 		json_decref(list);
 	} else {
-		ctl_ok(r->ctl, list);
+		ctl_reply_ok(r->ctl, list);
 	}
 	free(r);
 }
@@ -160,7 +160,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t only = node ? member_find(n->member, node) : 0;
+	uint32_t only = node ? member_find_node(n->member, node) : 0;
 	struct stats_request *r;
 	json_t *req;
 
@@ -184,5 +184,5 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 int stats_start(struct netd *n)
 {
 	ctl_register(n->ctl, "stats", CTL_MEMBER, cmd_stats, n);
-	return peer_handle(n->peers, "stats", on_stats, n);
+	return peer_register_handler(n->peers, "stats", on_stats, n);
 }

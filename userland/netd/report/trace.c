@@ -99,10 +99,10 @@ void trace_stop(struct netd *n)
 	if (!t)
 		return;
 	n->trace = NULL;
-	bpf = datapath_bpf(n->datapath);
+	bpf = datapath_get_bpf(n->datapath);
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) {
 		if (t->watched[i] && bpf)
-			dip_bpf_watch(bpf, i, NULL);
+			dip_bpf_trace_flow(bpf, i, NULL);
 		free(t->watched[i]);
 	}
 	uv_poll_stop(&t->poll);
@@ -117,7 +117,7 @@ static void unwatch(struct netd *n, unsigned int slot)
 	struct trace *t = n->trace;
 	bool any = false;
 
-	dip_bpf_watch(datapath_bpf(n->datapath), slot, NULL);
+	dip_bpf_trace_flow(datapath_get_bpf(n->datapath), slot, NULL);
 	free(t->watched[slot]);
 	t->watched[slot] = NULL;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++)
@@ -145,7 +145,7 @@ static int trace_open(struct netd *n)
 	if (!t)
 		return -ENOMEM;
 	t->netd = n;
-	t->ring = ring_buffer__new(dip_bpf_traces_fd(datapath_bpf(n->datapath)), on_sample, t, NULL);
+	t->ring = ring_buffer__new(dip_bpf_traces_fd(datapath_get_bpf(n->datapath)), on_sample, t, NULL);
 	err = t->ring ? uv_poll_init(n->loop, &t->poll, ring_buffer__epoll_fd(t->ring)) : -errno;
 	if (err) {
 		ring_buffer__free(t->ring);
@@ -174,7 +174,7 @@ static int watch(struct netd *n, const struct dip_want *want, struct watched **o
 			return -ENOMEM;
 		(*out)->want = *want;
 		n->trace->watched[i] = *out;
-		dip_bpf_watch(datapath_bpf(n->datapath), i, want);
+		dip_bpf_trace_flow(datapath_get_bpf(n->datapath), i, want);
 		return 0;
 	}
 	return err ? err : -EBUSY;
@@ -222,7 +222,7 @@ static const char *trace_error_text(int err)
 static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *self = member_self_name(n->member);
+	const char *self = member_own_name(n->member);
 	json_int_t since = field_int(json_object_get(request, "since"), self);
 	struct watched *w = NULL;
 	struct dip_want want;
@@ -238,7 +238,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 		return;
 	}
 	if (!err && !w)
-		err = datapath_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
+		err = datapath_get_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
 	if (err) {
 		peer_call_answer(call,
 				 json_pack("{ss,si}", "error", trace_error_text(err), "code", CTL_FAILED));
@@ -253,5 +253,5 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 int trace_start(struct netd *n)
 {
 	trace_cmd_start(n);
-	return peer_handle(n->peers, "trace", on_trace, n);
+	return peer_register_handler(n->peers, "trace", on_trace, n);
 }

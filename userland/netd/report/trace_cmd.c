@@ -121,8 +121,8 @@ static void send_sorted_events(struct trace_request *r, json_t *pairs)
 	if (list)
 		qsort(list, n, sizeof(json_t *), by_time);
 	for (size_t i = 0; list && i < n; i++)
-		ctl_event(r->ctl,
-			  packet(json_string_value(json_array_get(list[i], 1)), json_array_get(list[i], 0)));
+		ctl_send_event(r->ctl, packet(json_string_value(json_array_get(list[i], 1)),
+					      json_array_get(list[i], 0)));
 	free(list);
 }
 
@@ -172,7 +172,7 @@ static void finish(struct trace_request *r)
 	json_object_set_new(r->ask, "end", json_true());
 	if (r->netd->datapath)
 		datapath_ask(r->netd->datapath, 0, "trace", r->ask, ASK_TIMEOUT_MS, ignore, NULL);
-	ctl_ok(r->ctl, list);
+	ctl_reply_ok(r->ctl, list);
 	uv_close((uv_handle_t *)&r->timer, on_timer_closed);
 }
 

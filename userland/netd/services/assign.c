@@ -26,7 +26,7 @@ static struct {
 	struct service_value service;
 } choice;
 
-uint32_t assign_recorded_node(struct netd *n, const char *name, json_t *definition)
+uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *definition)
 {
 	const struct node_info *info;
 	const char *node = NULL;
@@ -49,11 +49,12 @@ static const char *node_refusal(struct netd *n, const struct service_value *serv
 
 	if (info && info->state == NODE_LEFT)
 		return "has left the cluster; see `netctl data revert` and `netctl data forget`";
-	if (!member_alive(n->member, node))
+	if (!member_node_is_alive(n->member, node))
 		return "is not up";
-	if (member_drained(n->member, node))
+	if (member_node_is_drained(n->member, node))
 		return "is drained";
-	if (app_rules_check(&service->rules, RULES_START, member_name(n->member, node), false) != RULES_ALLOW)
+	if (app_rules_check(&service->rules, RULES_START, member_node_name(n->member, node), false) !=
+	    RULES_ALLOW)
 		return "is excluded by --nodes";
 	return NULL;
 }
@@ -62,14 +63,14 @@ static bool suits_volume(struct netd *n, const struct service_value *service, co
 			 uint32_t node)
 {
 	return volumes_can_start(n, v, node) && !node_refusal(n, service, node) &&
-	       !links_cut_off(n->datapath, node);
+	       !links_cut_off_vips(n->datapath, node);
 }
 
 /* The mirror's node takes the volume over if the service starts there. */
 static uint32_t volume_node(struct netd *n, const struct service_value *service, const char *name,
 			    const char *volume)
 {
-	const struct volume_value *v = volume_of(volume_find(&n->sets, volume));
+	const struct volume_value *v = volume_value_of(volume_find(&n->sets, volume));
 	const struct kddm_object *obj = instance_find(&n->sets, name, 0);
 	const struct instance_value *instance = obj ? obj->value : NULL;
 	const uint64_t failed_on = instance && instance->serial == service->serial ? instance->failed_on : 0;
@@ -88,7 +89,7 @@ static uint32_t volume_node(struct netd *n, const struct service_value *service,
 	return failed_on & instance_node_bit(v->owner.node) ? v->mirror.node : v->owner.node;
 }
 
-uint32_t assign_data_node(struct netd *n, const struct kddm_object *service)
+uint32_t service_data_node(struct netd *n, const struct kddm_object *service)
 {
 	struct service_value v = *(const struct service_value *)service->value;
 	json_auto_t *definition = v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_definition(service)
@@ -99,20 +100,21 @@ uint32_t assign_data_node(struct netd *n, const struct kddm_object *service)
 	if (!definition)
 		return 0;
 	service_name(service, name);
-	v = kept_rules(n, service, name);
+	v = kept_state_rules(n, service, name);
 	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"))
-					: assign_recorded_node(n, name, definition);
+					: service_recorded_data_node(n, name, definition);
 	return node ?: v.first_node;
 }
 
-bool assign_usable(struct netd *n, const struct instance *i, const struct kddm_object *service, uint32_t node)
+bool assign_node_is_usable(struct netd *n, const struct instance *i, const struct kddm_object *service,
+			   uint32_t node)
 {
-	const struct service_value v = kept_rules(n, service, i->value.app);
-	uint32_t data_node = assign_data_node(n, service);
+	const struct service_value v = kept_state_rules(n, service, i->value.app);
+	uint32_t data_node = service_data_node(n, service);
 	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
 
 	return name_fits && !node_refusal(n, &v, node) &&
-	       (data_node ? data_node == node : !links_cut_off(n->datapath, node));
+	       (data_node ? data_node == node : !links_cut_off_vips(n->datapath, node));
 }
 
 static bool refuses_data(struct netd *n, const struct service_value *service, uint32_t node,
@@ -121,7 +123,7 @@ static bool refuses_data(struct netd *n, const struct service_value *service, ui
 	const char *refusal = node ? node_refusal(n, service, node) : NULL;
 
 	if (refusal)
-		snprintf(why, WHY_SIZE, "its data is on node %s, which %s", member_name(n->member, node),
+		snprintf(why, WHY_SIZE, "its data is on node %s, which %s", member_node_name(n->member, node),
 			 refusal);
 	return refusal;
 }
@@ -129,8 +131,8 @@ static bool refuses_data(struct netd *n, const struct service_value *service, ui
 static bool has_room(struct netd *n, const struct instance *i, const struct service_value *service,
 		     uint32_t node)
 {
-	if (node_refusal(n, service, node) || member_witness(n->member, node) ||
-	    links_cut_off(n->datapath, node))
+	if (node_refusal(n, service, node) || member_node_is_witness(n->member, node) ||
+	    links_cut_off_vips(n->datapath, node))
 		return false;
 	for (unsigned int index = 0; index < service->instances; index++) {
 		const struct kddm_object *other = instance_find(&n->sets, i->service, index);
@@ -141,11 +143,11 @@ static bool has_room(struct netd *n, const struct instance *i, const struct serv
 	return constraints_check(n, i->value.app, &service->rules, RULES_START, node, 0) == RULES_ALLOW;
 }
 
-uint32_t assign_next_node(struct netd *n, const struct instance *i, const struct kddm_object *service,
-			  uint32_t node, char why[WHY_SIZE])
+uint32_t assign_choose_next_node(struct netd *n, const struct instance *i, const struct kddm_object *service,
+				 uint32_t node, char why[WHY_SIZE])
 {
-	const struct service_value v = kept_rules(n, service, i->value.app);
-	const uint32_t data_node = assign_data_node(n, service);
+	const struct service_value v = kept_state_rules(n, service, i->value.app);
+	const uint32_t data_node = service_data_node(n, service);
 
 	if (data_node)
 		return refuses_data(n, &v, data_node, why) ? 0 : data_node;
@@ -155,7 +157,7 @@ uint32_t assign_next_node(struct netd *n, const struct instance *i, const struct
 		if (has_room(n, i, &v, other))
 			return other;
 	snprintf(why, WHY_SIZE, "node %s %s, and no other node can start the instance",
-		 member_name(n->member, node),
+		 member_node_name(n->member, node),
 		 node_refusal(n, &v, node) ?: "has lost a link or is excluded by --apart");
 	return 0;
 }
@@ -183,8 +185,8 @@ static bool try_name(struct netd *n, const struct instance *i, uint32_t node, ch
 	if (!info || info->state == NODE_LEFT ||
 	    snprintf(app, APP_NAME_MAX, "%s@%s", i->service, info->name) >= APP_NAME_MAX)
 		return false;
-	instances_each(n, compare_name, &search);
-	return !search.used && !objects_app(&n->sets, app, NULL, NULL);
+	instances_for_each(n, compare_name, &search);
+	return !search.used && !objects_read_app(&n->sets, app, NULL, NULL);
 }
 
 /*
@@ -194,7 +196,8 @@ static bool try_name(struct netd *n, const struct instance *i, uint32_t node, ch
 static bool name_backend(struct netd *n, const struct instance *i, uint32_t node, char app[APP_NAME_MAX])
 {
 	const char *at = strchr(i->value.app, '@');
-	bool found = (at && try_name(n, i, member_find(n->member, at + 1), app)) || try_name(n, i, node, app);
+	bool found = (at && try_name(n, i, member_find_node(n->member, at + 1), app)) ||
+		     try_name(n, i, node, app);
 
 	for (uint32_t other = 1; !found && other <= NODES_MAX; other++)
 		found = try_name(n, i, other, app);
@@ -208,7 +211,7 @@ static void write_waiting(struct netd *n, const struct instance *i, const struct
 {
 	struct instance_value v = i->value;
 
-	instance_wait(&v, service, why);
+	instance_set_wait_reason(&v, service, why);
 	v.ordered = ordered;
 	v.since_ms = *i->value.waits ? v.since_ms : (uint64_t)realtime_ms();
 	if (i->version == KDDM_ABSENT || memcmp(&v, &i->value, sizeof(v)))
@@ -226,7 +229,7 @@ static void write_assigned(struct netd *n, const struct instance *i, const struc
 		write_waiting(n, i, service, "each name of the form NAME@NODE is in use or too long", false);
 		return;
 	}
-	log_info("service %s is assigned to %s", v.app, member_name(n->member, node));
+	log_info("service %s is assigned to %s", v.app, member_node_name(n->member, node));
 	instance_assign(&v, service, node, (uint64_t)realtime_ms());
 	instance_write(n, i, &v, node, NULL);
 }
@@ -258,7 +261,7 @@ static uint32_t preferred_node(void)
 
 static void adjust(void *arg, struct plan *p)
 {
-	instances_each(choice.netd, add_assignment, p);
+	instances_for_each(choice.netd, add_assignment, p);
 	for (struct plan_node *node = p->nodes; choice.choosy && node < p->nodes + p->n_nodes; node++)
 		node->closed |= preferred_node() ? node->number != preferred_node()
 						 : !!(choice.instance.value.failed_on &
@@ -301,26 +304,28 @@ static void choose(void)
 					  .adjust = adjust,
 					  .done = on_chosen};
 
-	place_choose(choice.netd, &query);
+	place_choose_node(choice.netd, &query);
 }
 
 bool assign_instance(struct netd *n, const struct instance *i)
 {
 	const struct kddm_object *obj = service_find(&n->sets, i->service);
-	const struct service_value with_rules = kept_rules(n, obj, i->value.app), *service = &with_rules;
-	uint32_t data_node = assign_data_node(n, obj);
+	const struct service_value with_rules = kept_state_rules(n, obj, i->value.app),
+				   *service = &with_rules;
+	uint32_t data_node = service_data_node(n, obj);
 	char why[WHY_SIZE];
 	struct app_value app;
 
 	if (choice.pending)
 		return false;
-	if (order_of(n, i->service, why) != ORDER_GO) {
+	if (order_start_verdict(n, i->service, why) != ORDER_GO) {
 		write_waiting(n, i, service, why, true);
-	} else if (!(service->flags & SERVICE_SHARED) && objects_app(&n->sets, i->service, &app, NULL)) {
+	} else if (!(service->flags & SERVICE_SHARED) && objects_read_app(&n->sets, i->service, &app, NULL)) {
 		snprintf(why, sizeof(why), "another application with its name is running on %s",
-			 member_name(n->member, app.node));
-		write_waiting(n, i, service, carrier_is_likely(&app) ? "its data is being migrated" : why,
-			      carrier_is_likely(&app));
+			 member_node_name(n->member, app.node));
+		write_waiting(n, i, service,
+			      carrier_may_be_running(&app) ? "its data is being migrated" : why,
+			      carrier_may_be_running(&app));
 	} else if (refuses_data(n, service, data_node, why)) {
 		write_waiting(n, i, service, why, false);
 	} else if (data_node) {

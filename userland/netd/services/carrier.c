@@ -35,7 +35,7 @@ static bool has_directories(const struct kddm_object *service)
 
 static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
 {
-	const struct service_value v = kept_rules(n, service, name);
+	const struct service_value v = kept_state_rules(n, service, name);
 	json_auto_t *definition = service_definition(service);
 	json_auto_t *carrier = json_pack("{s[] s[ss] sb s{so}}", "options", "command", "sleep", CARRIER_TIME,
 					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
@@ -82,8 +82,8 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 	struct supervisor *k = supervisors_find(apps_supervisors(netd->apps), field_text(request, "name"));
 
 	if (is_carrier(k))
-		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS, supervisor_ignore,
-				NULL);
+		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
 	peer_call_answer(call, json_object());
 }
 
@@ -92,10 +92,10 @@ static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_value app;
 
-	if (objects_app(&netd->sets, field_text(args, "name"), &app, NULL) && !(app.flags & APP_SERVICE))
+	if (objects_read_app(&netd->sets, field_text(args, "name"), &app, NULL) && !(app.flags & APP_SERVICE))
 		ask_node(netd, r, app.node, "service-carry-end", json_incref(args), ASK_MS);
 	else
-		ctl_ok(r, NULL);
+		ctl_reply_ok(r, NULL);
 }
 
 /* The result is empty unless the name is that of a service with directories that is not running. */
@@ -103,25 +103,25 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 {
 	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&netd->sets, name);
-	const uint32_t node = has_directories(service) && !objects_app(&netd->sets, name, NULL, NULL)
-				      ? assign_data_node(netd, service)
+	const uint32_t node = has_directories(service) && !objects_read_app(&netd->sets, name, NULL, NULL)
+				      ? service_data_node(netd, service)
 				      : 0;
 
 	if (!node)
-		ctl_ok(r, NULL);
+		ctl_reply_ok(r, NULL);
 	else if (member_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
-	else if (!member_alive(netd->member, node))
+	else if (!member_node_is_alive(netd->member, node))
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,
-			 member_name(netd->member, node));
+			 member_node_name(netd->member, node));
 	else if (member_require_level(netd->member, r, LEVEL_0_4,
 				      "migrations of the data of a stopped service"))
 		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
 }
 
-bool carrier_is_likely(const struct app_value *app)
+bool carrier_may_be_running(const struct app_value *app)
 {
 	return !strcmp(app->cmd, "sleep " CARRIER_TIME);
 }
@@ -133,7 +133,7 @@ bool carrier_is_abandoned(struct netd *n, const char *name, const struct app_val
 	if (!is_carrier(supervisors_find(apps_supervisors(n->apps), name)))
 		return false;
 	services_wake(POLL_MS);
-	return !objects_move(&n->sets, name, NULL, NULL) &&
+	return !objects_read_move(&n->sets, name, NULL, NULL) &&
 	       (app->node != app->origin || llabs(realtime_ms() - used_ms) >= IDLE_MS);
 }
 
@@ -143,15 +143,15 @@ bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (!node || !has_directories(obj) || assign_data_node(n, obj) != node)
+		if (!node || !has_directories(obj) || service_data_node(n, obj) != node)
 			continue;
 		ctl_fail(r, CTL_FAILED,
-			 member_alive(n->member, node)
+			 member_node_is_alive(n->member, node)
 				 ? "run `netctl drain` first, or use --force to give the data up"
 				 : "start the node, return to an old copy with `netctl data revert`, or use "
 				   "--force",
-			 "node %s has the only current data of service %.*s", member_name(n->member, node),
-			 (int)obj->key_len, (const char *)obj->key);
+			 "node %s has the only current data of service %.*s",
+			 member_node_name(n->member, node), (int)obj->key_len, (const char *)obj->key);
 		return true;
 	}
 	return false;
@@ -162,6 +162,6 @@ int carrier_start(struct netd *n)
 	netd = n;
 	ctl_register(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);
 	ctl_register(n->ctl, "service-carry-end", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_end, n);
-	return peer_handle(n->peers, "service-carry", peer_carry, n)
-		       ?: peer_handle(n->peers, "service-carry-end", peer_end, n);
+	return peer_register_handler(n->peers, "service-carry", peer_carry, n)
+		       ?: peer_register_handler(n->peers, "service-carry-end", peer_end, n);
 }

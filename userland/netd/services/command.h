@@ -34,12 +34,12 @@ struct command {
 void command_free(struct command *c);
 
 /* service_check.c: sets `definition` and `wanted`. Returns false after failing the request. */
-bool command_check(struct command *c);
+bool command_check_request(struct command *c);
 
 /* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
-int command_change(struct command *c, struct kddm_batch *b, struct service_value *v);
+int command_apply_change(struct command *c, struct kddm_batch *b, struct service_value *v);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
-void command_wait(struct command *c);
+void command_await_result(struct command *c);
 
 #endif

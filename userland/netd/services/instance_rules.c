@@ -8,12 +8,12 @@
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_BASE_MS	 1000
 
-bool instance_wanted(const struct service_value *service, unsigned int index)
+bool instance_is_wanted(const struct service_value *service, unsigned int index)
 {
 	return service && service->goal == SERVICE_RUN && index < service->instances;
 }
 
-bool instance_outdated(const struct service_value *service, const struct instance_value *v)
+bool instance_is_outdated(const struct service_value *service, const struct instance_value *v)
 {
 	return v->generation != service->generation;
 }
@@ -25,15 +25,15 @@ static bool holds_up(const struct service_value *service, const struct sibling *
 	const struct instance_value *v = other->value;
 	const bool is_stuck = v && *v->waits && v->serial == service->serial;
 
-	if (!v || !instance_outdated(service, v))
+	if (!v || !instance_is_outdated(service, v))
 		return !other->healthy;
 	if (v->state != INSTANCE_RUNNING)
 		return !is_stuck;
 	return !is_stuck && (other->serves != own->serves ? own->serves : other < own);
 }
 
-enum instance_turn instance_turn(const struct service_value *service, const struct sibling *all,
-				 unsigned int index)
+enum instance_turn instance_decide_turn(const struct service_value *service, const struct sibling *all,
+					unsigned int index)
 {
 	bool is_last = all[index].serves && service->instances > 1, follows = false;
 
@@ -43,20 +43,20 @@ enum instance_turn instance_turn(const struct service_value *service, const stru
 		if (holds_up(service, other, all + index))
 			return TURN_LATER;
 		is_last &= !other->serves;
-		follows |= !instance_outdated(service, other->value);
+		follows |= !instance_is_outdated(service, other->value);
 	}
 	return is_last ? TURN_NEVER : follows ? TURN_IF_STABLE : TURN_NOW;
 }
 
 /* Among healthy instances, an outdated one is worth less, because it would have to restart. */
-int instance_worth(const struct service_value *service, const struct sibling *s)
+int instance_keep_priority(const struct service_value *service, const struct sibling *s)
 {
 	const struct instance_value *v = s->value;
 
 	if (!v)
 		return 0;
 	if (s->healthy)
-		return 4 + 2 * s->serves + !instance_outdated(service, v);
+		return 4 + 2 * s->serves + !instance_is_outdated(service, v);
 	return v->state == INSTANCE_UNPLACED ? 1 : v->failures || v->state == INSTANCE_STOPPING ? 2 : 3;
 }
 
@@ -108,7 +108,7 @@ void instance_assign(struct instance_value *v, const struct service_value *servi
 	begin(v, service, now_ms);
 }
 
-void instance_wait(struct instance_value *v, const struct service_value *service, const char *why)
+void instance_set_wait_reason(struct instance_value *v, const struct service_value *service, const char *why)
 {
 	adopt_serial(v, service);
 	v->ordered = false;
@@ -154,7 +154,7 @@ static enum instance_action explain(const struct instance_facts *f, struct insta
 
 	if (!strncmp(v->waits, why, sizeof(v->waits) - 1) && (!*why || v->serial == f->service->serial))
 		return ACT_NOTHING;
-	instance_wait(&step->next, f->service, why);
+	instance_set_wait_reason(&step->next, f->service, why);
 	return ACT_WRITE;
 }
 
@@ -184,11 +184,11 @@ static enum instance_action decide_running(const struct instance_facts *f, struc
 		return ACT_WRITE;
 	if (v->state == INSTANCE_STOPPING)
 		return ACT_STOP;
-	if (!instance_wanted(f->service, v->index) || f->halted)
+	if (!instance_is_wanted(f->service, v->index) || f->halted)
 		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
 	if (v->state == INSTANCE_RUNNING)
-		return instance_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
-	if (instance_outdated(f->service, v) || f->is_mistaken)
+		return instance_is_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
+	if (instance_is_outdated(f->service, v) || f->is_mistaken)
 		return change(f, step, INSTANCE_STOPPING);
 	return f->ready && f->launch != LAUNCH_RUNS ? change(f, step, INSTANCE_RUNNING) : ACT_NOTHING;
 }
@@ -212,12 +212,12 @@ static enum instance_action decide_backoff(const struct instance_facts *f, struc
 static enum instance_action decide_absent(const struct instance_facts *f, struct instance_step *step)
 {
 	const struct instance_value *v = f->instance;
-	bool wanted = instance_wanted(f->service, v->index);
+	bool wanted = instance_is_wanted(f->service, v->index);
 	bool ended = v->state == INSTANCE_RUNNING || v->state == INSTANCE_STOPPING ||
 		     (v->state == INSTANCE_STARTING && f->launch == LAUNCH_OVER);
 
 	if (f->launch == LAUNCH_RUNS)
-		return !wanted || f->halted || instance_outdated(f->service, v) ? ACT_CANCEL : ACT_NOTHING;
+		return !wanted || f->halted || instance_is_outdated(f->service, v) ? ACT_CANCEL : ACT_NOTHING;
 	if (ended && f->supervised && !f->name_taken)
 		return ACT_NOTHING;
 	if (v->state == INSTANCE_STOPPING && f->killed)
@@ -226,7 +226,7 @@ static enum instance_action decide_absent(const struct instance_facts *f, struct
 		return ACT_REMOVE;
 	if (f->halted)
 		return change(f, step, INSTANCE_UNPLACED);
-	if (v->state == INSTANCE_STOPPING || instance_outdated(f->service, v))
+	if (v->state == INSTANCE_STOPPING || instance_is_outdated(f->service, v))
 		return restart(f, step);
 	if (ended)
 		return fail(f, step);
@@ -246,10 +246,10 @@ static enum instance_action decide(const struct instance_facts *f, struct instan
 		return ACT_CANCEL;
 	if (f->app_node || f->owner || !f->leader)
 		return ACT_NOTHING;
-	return instance_wanted(f->service, f->instance->index) ? ACT_ASSIGN : ACT_REMOVE;
+	return instance_is_wanted(f->service, f->instance->index) ? ACT_ASSIGN : ACT_REMOVE;
 }
 
-void instance_decide(const struct instance_facts *f, struct instance_step *step)
+void instance_decide_step(const struct instance_facts *f, struct instance_step *step)
 {
 	step->owner = f->self;
 	step->wait_ms = 0;

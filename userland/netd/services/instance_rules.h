@@ -69,7 +69,7 @@ enum instance_action {
 	ACT_FAIL,  /* like ACT_WRITE, after filling in `next.last` */
 	ACT_REPLACE, /* like ACT_WRITE, but fails if another instance has done the same or the service has changed */
 	ACT_REMOVE, /* remove the record, unless it has changed */
-	ACT_ASSIGN, /* find a node, and use instance_assign() or instance_wait() */
+	ACT_ASSIGN, /* find a node, and use instance_assign() or instance_set_wait_reason() */
 	ACT_TRY,    /* check whether the definition can start */
 	ACT_LAUNCH,
 	ACT_CANCEL, /* kill the ssi-run that has not claimed the name yet */
@@ -83,16 +83,16 @@ struct instance_step {
 	struct instance_value next;
 };
 
-void instance_decide(const struct instance_facts *f, struct instance_step *step);
+void instance_decide_step(const struct instance_facts *f, struct instance_step *step);
 
-bool instance_wanted(const struct service_value *service, unsigned int index);
+bool instance_is_wanted(const struct service_value *service, unsigned int index);
 /* Returns true if the instance was started before the last restart or change of the definition. */
-bool instance_outdated(const struct service_value *service, const struct instance_value *v);
+bool instance_is_outdated(const struct service_value *service, const struct instance_value *v);
 /* `all` has one element for each wanted instance. */
-enum instance_turn instance_turn(const struct service_value *service, const struct sibling *all,
-				 unsigned int index);
+enum instance_turn instance_decide_turn(const struct service_value *service, const struct sibling *all,
+					unsigned int index);
 /* When the number of instances is lowered, those with the highest values stay. */
-int instance_worth(const struct service_value *service, const struct sibling *s);
+int instance_keep_priority(const struct service_value *service, const struct sibling *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
 uint64_t instance_backoff_left(const struct instance_value *v, uint64_t now_ms);
 
@@ -105,6 +105,6 @@ static inline uint64_t instance_node_bit(uint32_t node)
 /* Update an instance for which the leader has found `node`, or that has to wait because of `why`. */
 void instance_assign(struct instance_value *v, const struct service_value *service, uint32_t node,
 		     uint64_t now_ms);
-void instance_wait(struct instance_value *v, const struct service_value *service, const char *why);
+void instance_set_wait_reason(struct instance_value *v, const struct service_value *service, const char *why);
 
 #endif

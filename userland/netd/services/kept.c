@@ -17,26 +17,26 @@
 #define RETRY_MS 100
 #define USE_MS	 120000 /* less than the time after which the file store removes an unused image */
 
-static json_t *writing; /* {APP: true}; "" stands for kept_prune() */
+static json_t *writing; /* {APP: true}; "" stands for kept_state_prune() */
 static struct later *next_use;
 
-bool kept_is_usable(struct netd *n)
+bool kept_state_is_usable(struct netd *n)
 {
-	return kddm_count(n->sets.kept) || member_all_have_level(n->member, LEVEL_0_4);
+	return kddm_count_objects(n->sets.kept) || member_all_have_level(n->member, LEVEL_0_4);
 }
 
 /* ---- reading ---- */
 
-struct service_value kept_rules(struct netd *n, const struct kddm_object *service, const char *app)
+struct service_value kept_state_rules(struct netd *n, const struct kddm_object *service, const char *app)
 {
-	json_auto_t *kept = kept_get(&n->sets, app);
+	json_auto_t *kept = kept_state_get(&n->sets, app);
 	struct service_value v = *(const struct service_value *)service->value;
 
 	app_rules_parse(json_object_get(kept, "rules"), &v.rules);
 	return v;
 }
 
-char *kept_definition(struct netd *n, const struct kddm_object *service, const char *app)
+char *kept_state_apply_to_definition(struct netd *n, const struct kddm_object *service, const char *app)
 {
 	const struct service_value *v = service->value;
 	json_auto_t *definition = service_definition(service);
@@ -44,8 +44,8 @@ char *kept_definition(struct netd *n, const struct kddm_object *service, const c
 	json_t *kept;
 
 	service_name(service, name);
-	kept = kept_get(&n->sets, name);
-	json_object_update_new(kept, kept_get(&n->sets, app));
+	kept = kept_state_get(&n->sets, name);
+	json_object_update_new(kept, kept_state_get(&n->sets, app));
 	json_object_set_new(kept, "many_files", json_boolean(!(v->flags & SERVICE_DEFAULT_FILES)));
 	json_object_set_new(definition, "kept", kept);
 	json_object_set_new(definition, "generation", json_integer((json_int_t)v->generation));
@@ -87,11 +87,11 @@ static enum kept_state add_image(json_t *kept, json_t *used)
 }
 
 /* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
-enum kept_state kept_store(struct netd *n, const struct instance *i, const struct app_value *app)
+enum kept_state kept_state_store(struct netd *n, const struct instance *i, const struct app_value *app)
 {
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), i->value.app);
-	json_auto_t *common = kept_get(&n->sets, i->service);
-	json_auto_t *own = strcmp(i->service, i->value.app) ? kept_get(&n->sets, i->value.app)
+	json_auto_t *common = kept_state_get(&n->sets, i->service);
+	json_auto_t *own = strcmp(i->service, i->value.app) ? kept_state_get(&n->sets, i->value.app)
 							    : json_incref(common);
 	const enum kept_state image = add_image(common, json_object_get(supervisor_hello(k), "image"));
 	const bool lacks_home = !field_string(own, "home");
@@ -99,30 +99,30 @@ enum kept_state kept_store(struct netd *n, const struct instance *i, const struc
 
 	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home))
 		return image;
-	if (!kept_is_usable(n))
+	if (!kept_state_is_usable(n))
 		return KEPT_STORED;
 	if (json_object_get(writing, i->value.app))
 		return KEPT_PENDING;
 	b = kddm_batch_new(n->kddm, true);
 	if (lacks_home)
-		json_object_set_new(own, "home", json_string(app_home(n, app)));
+		json_object_set_new(own, "home", json_string(app_home_node(n, app)));
 	if (lacks_home && own != common)
-		kept_put(b, &n->sets, i->value.app, own);
+		kept_state_put(b, &n->sets, i->value.app, own);
 	if (image == KEPT_PENDING || own == common)
-		kept_put(b, &n->sets, i->service, common);
+		kept_state_put(b, &n->sets, i->service, common);
 	submit(b, i->value.app);
 	return KEPT_PENDING;
 }
 
-void kept_prune(struct netd *n)
+void kept_state_prune(struct netd *n)
 {
-	const struct kddm_object *obj = json_object_get(writing, "") ? NULL : kddm_first(n->sets.kept);
+	const struct kddm_object *obj = json_object_get(writing, "") ? NULL : kddm_first_object(n->sets.kept);
 	struct kddm_batch *b = NULL;
 	char name[APP_NAME_MAX];
 
-	for (; obj; obj = kddm_next(n->sets.kept, obj)) {
-		kept_service(obj, name);
-		if (*name ? service_find(&n->sets, name) != NULL : kddm_count(n->sets.services) > 0)
+	for (; obj; obj = kddm_next_object(n->sets.kept, obj)) {
+		kept_state_service_name(obj, name);
+		if (*name ? service_find(&n->sets, name) != NULL : kddm_count_objects(n->sets.services) > 0)
 			continue;
 		b = b ?: kddm_batch_new(n->kddm, false);
 		kddm_remove(b, n->sets.kept, obj->key, obj->key_len, obj->version);
@@ -153,20 +153,20 @@ static void use_images(void *arg)
 		json_auto_t *kept = NULL;
 
 		service_name(obj, name);
-		kept = service_is_definition(obj) ? kept_get(&n->sets, name) : NULL;
+		kept = service_is_definition(obj) ? kept_state_get(&n->sets, name) : NULL;
 		mark_used(json_object_get(kept, "image"));
 		mark_used(json_object_get(kept, "previous_image"));
 	}
-	next_use = later_call(n->loop, USE_MS, use_images, n);
+	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }
 
-void kept_start(struct netd *n)
+void kept_state_start(struct netd *n)
 {
 	writing = json_object();
-	next_use = later_call(n->loop, USE_MS, use_images, n);
+	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }
 
-void kept_stop(void)
+void kept_state_stop(void)
 {
-	later_cancel(&next_use);
+	deferred_call_cancel(&next_use);
 }

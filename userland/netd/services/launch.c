@@ -114,14 +114,14 @@ static bool is_crowded(struct netd *n)
 	unsigned int count = 0;
 
 	for (const struct launch *l = launches; l; l = l->next)
-		count += l->launcher && !objects_app(&n->sets, l->app, NULL, NULL);
+		count += l->launcher && !objects_read_app(&n->sets, l->app, NULL, NULL);
 	return count >= SIDE_BY_SIDE;
 }
 
 void launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
-	_free_ char *definition = l ? kept_definition(n, service, app) : NULL;
+	_free_ char *definition = l ? kept_state_apply_to_definition(n, service, app) : NULL;
 	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app, NULL},
 				  .input = definition,
 				  .output = SPAWN_CAPTURE,
@@ -176,7 +176,7 @@ bool launch_is_ready(struct netd *n, const char *app, const struct app_value *v)
 
 /* ---- the end ---- */
 
-void services_app_exited(struct supervisor *k, json_t *event)
+void services_on_app_exited(struct supervisor *k, json_t *event)
 {
 	const struct supervisor_status *status = supervisor_status(k);
 	json_t *hello = supervisor_hello(k);

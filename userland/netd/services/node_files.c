@@ -40,9 +40,9 @@ static void update(void *arg);
 
 static void update_in(uint64_t ms)
 {
-	later_cancel(&files.due);
+	deferred_call_cancel(&files.due);
 	if (files.netd)
-		files.due = later_call(files.netd->loop, ms, update, NULL);
+		files.due = deferred_call_schedule(files.netd->loop, ms, update, NULL);
 }
 
 static bool is_member(struct netd *n)
@@ -127,7 +127,7 @@ static void update(void *arg)
 	struct netd *n = files.netd;
 
 	files.due = NULL;
-	if (is_member(n) && (!apps_settled(n) || member_status(n->member) != MEMBER_LIVE)) {
+	if (is_member(n) && (!apps_are_settled(n) || member_status(n->member) != MEMBER_LIVE)) {
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
@@ -187,22 +187,23 @@ static void on_descriptions(void *request, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 		json_array_append_new(result, json_pack("{ss sO}", "node", node, "description", answer));
-	ctl_ok(request, result);
+	ctl_reply_ok(request, result);
 }
 
 /* The field "node" names the node with the data. Release 0.3 would ignore the directories in the request. */
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const uint32_t named = member_find(n->member, field_text(args, "node"));
-	const bool is_usable = named && member_alive(n->member, named) && !member_witness(n->member, named) &&
+	const uint32_t named = member_find_node(n->member, field_text(args, "node"));
+	const bool is_usable = named && member_node_is_alive(n->member, named) &&
+			       !member_node_is_witness(n->member, named) &&
 			       member_has_level(n->member, named, LEVEL_0_4);
 
 	json_object_set_new(args, "probes", json_boolean(member_all_have_level(n->member, LEVEL_0_4)));
 	datapath_ask(n->datapath,
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named
-					     : member_self(n->member),
+					     : member_own_number(n->member),
 		     "unit-describe", args, DESCRIBE_MS, on_descriptions, r);
 }
 
@@ -235,7 +236,7 @@ static void resume_when_unblocked(void *arg)
 	const bool is_blocked = json_object_get(wanted, r->unit) || files.blocker || files.due;
 
 	if (files.netd && is_blocked && r->polls++ < RESUME_MS / 2 / POLL_MS) {
-		later_call(files.netd->loop, POLL_MS, resume_when_unblocked, r);
+		deferred_call_schedule(files.netd->loop, POLL_MS, resume_when_unblocked, r);
 		return;
 	}
 	if (files.netd && !r->starts)
@@ -259,8 +260,8 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 
-	ask_node(n, r, member_find(n->member, field_text(args, "node")), "unit-resume", json_incref(args),
-		 RESUME_MS);
+	ask_node(n, r, member_find_node(n->member, field_text(args, "node")), "unit-resume",
+		 json_incref(args), RESUME_MS);
 }
 
 static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
@@ -279,14 +280,14 @@ int node_files_start(struct netd *n)
 	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
 	ctl_register(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
-	return peer_handle(n->peers, "unit-describe", peer_describe, n) ?: peer_handle(n->peers, "unit-resume", peer_resume, n)
-		       ?: kddm_link(n->sets.services, &linker, n);
+	return peer_register_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_handler(n->peers, "unit-resume", peer_resume, n)
+		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }
 
 void node_files_stop(void)
 {
 	files.netd = NULL;
-	later_cancel(&files.due);
+	deferred_call_cancel(&files.due);
 	spawn_abandon(&files.blocker);
 	json_decref(take_ptr(files.blocked));
 }

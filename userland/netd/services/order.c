@@ -121,7 +121,7 @@ static bool is_ready(struct netd *n, const struct instance_value *v)
 {
 	struct app_value app;
 
-	return v->state == INSTANCE_RUNNING && objects_app(&n->sets, v->app, &app, NULL) &&
+	return v->state == INSTANCE_RUNNING && objects_read_app(&n->sets, v->app, &app, NULL) &&
 	       !(app.flags & APP_FAILING) && !member_is_unheard(n->member, app.node);
 }
 
@@ -168,7 +168,7 @@ static bool is_blocked(struct netd *n, const char *name, json_t *seen)
 	return effect == ORDER_BLOCKED;
 }
 
-enum order order_of(struct netd *n, const char *name, char why[WHY_SIZE])
+enum order order_start_verdict(struct netd *n, const char *name, char why[WHY_SIZE])
 {
 	json_t *after = json_object_get(graph_of(n), name), *unused;
 	json_auto_t *all = after ? reachable(graph_of(n), name) : NULL, *seen = after ? json_object() : NULL;
@@ -194,20 +194,21 @@ enum order order_of(struct netd *n, const char *name, char why[WHY_SIZE])
 
 /* ---- stopping ---- */
 
-json_t *order_dependents(struct netd *n, const char *name)
+json_t *order_list_dependents(struct netd *n, const char *name)
 {
 	json_auto_t *graph = reversed(graph_of(n));
 
 	return reachable(graph, name);
 }
 
-bool order_dependents_run(struct netd *n, const char *name)
+bool order_dependents_are_running(struct netd *n, const char *name)
 {
-	json_auto_t *dependents = order_dependents(n, name);
-	const struct kddm_object *obj = json_object_size(dependents) ? kddm_first(n->sets.services) : NULL;
+	json_auto_t *dependents = order_list_dependents(n, name);
+	const struct kddm_object *obj = json_object_size(dependents) ? kddm_first_object(n->sets.services)
+								     : NULL;
 	char other[APP_NAME_MAX];
 
-	for (; obj; obj = kddm_next(n->sets.services, obj)) {
+	for (; obj; obj = kddm_next_object(n->sets.services, obj)) {
 		service_name(obj, other);
 		if (obj->owner && json_object_get(dependents, other))
 			return true;
@@ -226,7 +227,7 @@ static bool is_declared(struct netd *n, const char *name, json_t *earlier)
 	return obj && ((const struct service_value *)obj->value)->goal != SERVICE_DELETE;
 }
 
-json_t *order_refusal(struct netd *n, const char *name, json_t *after, json_t *earlier)
+json_t *order_refusal_text(struct netd *n, const char *name, json_t *after, json_t *earlier)
 {
 	json_auto_t *graph = collect_field(n, "after", true), *backwards = NULL, *dependents = NULL;
 	const char *other;

@@ -51,7 +51,7 @@ static struct candidate *candidate_of(const char *app, uint64_t serial)
 	return c;
 }
 
-void rolling_sweep(void)
+void rolling_restart_sweep(void)
 {
 	for (struct candidate **link = &candidates, *c; (c = *link);) {
 		if (c->is_seen) {
@@ -106,16 +106,16 @@ static void on_verdict(void *id, int status, json_t *answer)
 	c->tried_ms = uv_now(netd->loop);
 	*c->failure = '\0';
 	if (failure)
-		snprintf(c->failure, sizeof(c->failure), "on %s, %s", member_name(netd->member, c->node),
+		snprintf(c->failure, sizeof(c->failure), "on %s, %s", member_node_name(netd->member, c->node),
 			 failure);
 	services_wake(0);
 }
 
-void rolling_try(struct netd *n, const char *app, const struct kddm_object *service)
+void rolling_restart_try_definition(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	static uintptr_t last_id;
 	struct candidate *c = candidate_of(app, ((const struct service_value *)service->value)->serial);
-	_free_ char *definition = kept_definition(n, service, app);
+	_free_ char *definition = kept_state_apply_to_definition(n, service, app);
 	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
 
 	c->trial = TRIAL_RUNS;
@@ -140,10 +140,11 @@ static const char *recent_failure(struct netd *n, struct candidate *c)
 static bool gets_clients(struct netd *n, const struct app_value *app)
 {
 	return !member_has_level(n->member, app->node, LEVEL_0_4) ||
-	       (app->share != 1 && !(app->flags & APP_FROZEN) && !member_drained(n->member, app->node));
+	       (app->share != 1 && !(app->flags & APP_FROZEN) &&
+		!member_node_is_drained(n->member, app->node));
 }
 
-struct sibling *siblings_of(struct netd *n, const char *service, unsigned int count)
+struct sibling *instance_list_siblings(struct netd *n, const char *service, unsigned int count)
 {
 	struct sibling *all = must(calloc(count + 1, sizeof(*all)));
 	struct app_value app;
@@ -153,7 +154,8 @@ struct sibling *siblings_of(struct netd *n, const char *service, unsigned int co
 
 		s->value = obj ? obj->value : NULL;
 		s->healthy = obj && s->value->state == INSTANCE_RUNNING &&
-			     objects_app(&n->sets, s->value->app, &app, NULL) && !(app.flags & APP_FAILING);
+			     objects_read_app(&n->sets, s->value->app, &app, NULL) &&
+			     !(app.flags & APP_FAILING);
 		s->serves = s->healthy && gets_clients(n, &app);
 	}
 	return all;
@@ -169,7 +171,7 @@ static bool others_are_stable(struct netd *n, struct candidate *c, const struct 
 	uint64_t starts = 0, now = uv_now(n->loop), until;
 
 	for (unsigned int i = 0; i < s->instances; i++)
-		starts += all[i].value && !instance_outdated(s, all[i].value) ? all[i].value->since_ms : 0;
+		starts += all[i].value && !instance_is_outdated(s, all[i].value) ? all[i].value->since_ms : 0;
 	if (!c->stable_ms || starts != c->starts)
 		c->stable_ms = now;
 	c->starts = starts;
@@ -186,7 +188,7 @@ static bool may_get_company(struct netd *n, struct candidate *c, const struct se
 	const uint64_t now = uv_now(n->loop);
 
 	for (unsigned int i = 0; i < s->instances; i++)
-		if (!c->alone_ms || objects_move(&n->sets, all[i].value->app, NULL, NULL))
+		if (!c->alone_ms || objects_read_move(&n->sets, all[i].value->app, NULL, NULL))
 			c->alone_ms = now;
 	if (now - c->alone_ms >= ALONE_MS)
 		return false;
@@ -194,14 +196,14 @@ static bool may_get_company(struct netd *n, struct candidate *c, const struct se
 	return true;
 }
 
-void rolling_facts(struct netd *n, const struct instance *i, const struct kddm_object *service,
-		   struct instance_facts *f, char why[WHY_SIZE])
+void rolling_restart_gather_facts(struct netd *n, const struct instance *i, const struct kddm_object *service,
+				  struct instance_facts *f, char why[WHY_SIZE])
 {
 	const struct service_value *s = service->value;
 	struct candidate *c = candidate_of(i->value.app, s->serial);
-	_free_ struct sibling *all = siblings_of(n, i->service, s->instances);
-	const enum order order = order_of(n, i->service, why);
-	const uint32_t node = order > ORDER_SOON ? 0 : assign_next_node(n, i, service, f->self, why);
+	_free_ struct sibling *all = instance_list_siblings(n, i->service, s->instances);
+	const enum order order = order_start_verdict(n, i->service, why);
+	const uint32_t node = order > ORDER_SOON ? 0 : assign_choose_next_node(n, i, service, f->self, why);
 
 	if (node != c->node) {
 		c->node = node;
@@ -213,7 +215,7 @@ void rolling_facts(struct netd *n, const struct instance *i, const struct kddm_o
 		services_wake(BACKOFF_MAX_MS / 30); /* the state of a link is in no table */
 	f->obstacle = node ? recent_failure(n, c) : why;
 	f->trial = c->trial;
-	f->turn = order == ORDER_GO ? instance_turn(s, all, i->value.index) : TURN_LATER;
+	f->turn = order == ORDER_GO ? instance_decide_turn(s, all, i->value.index) : TURN_LATER;
 	if (f->turn != TURN_NEVER)
 		c->alone_ms = 0;
 	else if (may_get_company(n, c, s, all))
@@ -230,11 +232,11 @@ static void rewrite(struct netd *n, struct kddm_batch *b, const struct kddm_obje
 }
 
 /* The service's object orders the decisions of all nodes. The other record is that of an instance that takes the clients. */
-void rolling_guard(struct netd *n, struct kddm_batch *b, const struct instance *i,
-		   const struct kddm_object *service)
+void rolling_restart_add_guard(struct netd *n, struct kddm_batch *b, const struct instance *i,
+			       const struct kddm_object *service)
 {
 	const unsigned int count = ((const struct service_value *)service->value)->instances;
-	_free_ struct sibling *all = siblings_of(n, i->service, count);
+	_free_ struct sibling *all = instance_list_siblings(n, i->service, count);
 	unsigned int other = 0;
 
 	rewrite(n, b, service);
@@ -244,17 +246,17 @@ void rolling_guard(struct netd *n, struct kddm_batch *b, const struct instance *
 		rewrite(n, b, instance_find(&n->sets, i->service, other));
 }
 
-void rolling_redirect(struct netd *n, struct kddm_batch *b, const struct instance *i,
-		      const struct service_value *service)
+void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, const struct instance *i,
+				      const struct service_value *service)
 {
-	_free_ struct sibling *all = siblings_of(n, i->service, service->instances);
+	_free_ struct sibling *all = instance_list_siblings(n, i->service, service->instances);
 	const struct kddm_object *obj;
 	bool has_successor = false;
 	struct app_value app;
 
 	for (unsigned int other = 0; other < service->instances; other++)
 		has_successor |= other != i->value.index && all[other].serves;
-	if (!has_successor || !objects_app(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
+	if (!has_successor || !objects_read_app(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
 		return;
 	app.share = 1;
 	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
@@ -263,5 +265,5 @@ void rolling_redirect(struct netd *n, struct kddm_batch *b, const struct instanc
 int rolling_start(struct netd *n)
 {
 	netd = n;
-	return peer_handle(n->peers, "service-try", peer_try, n);
+	return peer_register_handler(n->peers, "service-try", peer_try, n);
 }

@@ -35,7 +35,7 @@ static bool needs_restart(json_t *old, json_t *definition)
 static void apply_definition(struct change *ch)
 {
 	const struct command *c = ch->command;
-	json_auto_t *kept = kept_get(ch->sets, c->name);
+	json_auto_t *kept = kept_state_get(ch->sets, c->name);
 	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : NULL;
 	struct service_value *v = ch->is;
 
@@ -71,7 +71,7 @@ static bool all_running(const struct change *ch)
 /* After a change that has failed, a rollback must still find the definition that some instances run. */
 static bool previous_still_runs(const struct change *ch)
 {
-	const struct kddm_object *previous = kept_previous(ch->sets, ch->command->name);
+	const struct kddm_object *previous = kept_previous_definition(ch->sets, ch->command->name);
 	const uint64_t generation = previous ? ((const struct service_value *)previous->value)->generation
 					     : ch->was.generation;
 
@@ -90,7 +90,7 @@ static bool apply_verb(struct change *ch)
 {
 	const struct command *c = ch->command;
 	const bool retries = c->verb == VERB_START || (c->verb == VERB_AWAIT && field_true(c->args, "retry"));
-	json_auto_t *kept = kept_get(ch->sets, c->name);
+	json_auto_t *kept = kept_state_get(ch->sets, c->name);
 	struct service_value *v = ch->is;
 
 	if (c->verb == VERB_ADD || c->verb == VERB_ROLLBACK)
@@ -208,16 +208,16 @@ static int put_other_kept(const struct change *ch)
 	{
 		json_auto_t *kept = NULL;
 
-		kept_service(obj, name);
+		kept_state_service_name(obj, name);
 		if (err || strcmp(name, ch->command->name) || obj->key_len == strlen(name))
 			continue;
 		if (!ch->old) {
 			err = kddm_remove(ch->batch, ch->sets->kept, obj->key, obj->key_len, KDDM_ANY);
 		} else if (memchr(obj->key, '@', obj->key_len)) {
-			objects_name(obj, name);
-			kept = kept_get(ch->sets, name);
+			objects_key_to_name(obj, name);
+			kept = kept_state_get(ch->sets, name);
 			forget_changed(ch, kept);
-			err = kept_put(ch->batch, ch->sets, name, kept);
+			err = kept_state_put(ch->batch, ch->sets, name, kept);
 		}
 	}
 	return err;
@@ -225,14 +225,14 @@ static int put_other_kept(const struct change *ch)
 
 static int put_kept(const struct change *ch)
 {
-	json_auto_t *kept = ch->old ? kept_get(ch->sets, ch->command->name) : first_kept(ch),
+	json_auto_t *kept = ch->old ? kept_state_get(ch->sets, ch->command->name) : first_kept(ch),
 		    *empty = json_object();
 	const bool is_ordered = ch->is->flags & SERVICE_AFTER ||
 				field_true(json_object_get(ch->definition, "unit"), "probe");
 	int err = 0;
 
 	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
-		err = kept_put(ch->batch, ch->sets, KEPT_ORDER, empty);
+		err = kept_state_put(ch->batch, ch->sets, KEPT_ORDER, empty);
 	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
 		return err;
 	if (ch->old) {
@@ -240,8 +240,8 @@ static int put_kept(const struct change *ch)
 		change_image(ch, kept);
 	}
 	if (ch->is_undoable)
-		err = err ?: kept_put_previous(ch->batch, ch->sets, ch->service);
-	return err ?: kept_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
+		err = err ?: kept_put_previous_definition(ch->batch, ch->sets, ch->service);
+	return err ?: kept_state_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
 }
 
 /* ---- fewer instances ---- */
@@ -260,19 +260,20 @@ static int renumber(const struct change *ch, unsigned int from, unsigned int to)
 		return kddm_remove(ch->batch, ch->sets->services, key, strlen(key), version);
 	object_read(source, &v, sizeof(v));
 	v.index = (uint16_t)to;
-	return kddm_grab(ch->batch, ch->sets->services, key, strlen(key), &v, sizeof(v), version,
-			 source->owner);
+	return kddm_grab_object(ch->batch, ch->sets->services, key, strlen(key), &v, sizeof(v), version,
+				source->owner);
 }
 
 /* Swaps the worst instance that would stay with the best that would go, as long as that is a gain. */
 static int keep_best_instances(const struct change *ch)
 {
-	_free_ struct sibling *all = siblings_of(ch->command->netd, ch->command->name, ch->was.instances);
+	_free_ struct sibling *all =
+		instance_list_siblings(ch->command->netd, ch->command->name, ch->was.instances);
 	int worth[SERVICE_INSTANCES_MAX], err = 0;
 	const unsigned int count = ch->is->instances;
 
 	for (unsigned int i = 0; i < ch->was.instances; i++)
-		worth[i] = instance_worth(ch->is, &all[i]);
+		worth[i] = instance_keep_priority(ch->is, &all[i]);
 	while (!err) {
 		unsigned int worst = 0, best = count;
 
@@ -289,7 +290,7 @@ static int keep_best_instances(const struct change *ch)
 	return err;
 }
 
-int command_change(struct command *c, struct kddm_batch *b, struct service_value *v)
+int command_apply_change(struct command *c, struct kddm_batch *b, struct service_value *v)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 	struct change ch = {.command = c, .sets = &c->netd->sets, .batch = b, .service = obj, .is = v};
@@ -303,7 +304,7 @@ int command_change(struct command *c, struct kddm_batch *b, struct service_value
 	if (!apply_verb(&ch))
 		return KDDM_NO_CHANGE;
 	err = put_service(&ch);
-	if (!err && kept_is_usable(c->netd)) {
+	if (!err && kept_state_is_usable(c->netd)) {
 		c->has_previous = ch.redefines || ch.is_undoable;
 		err = put_kept(&ch);
 	}

@@ -54,14 +54,14 @@ static uint32_t last_node(struct netd *n, const char *name)
 {
 	const struct kddm_object *instance = instance_find(&n->sets, name, 0);
 	const struct instance_value *v = instance ? instance->value : NULL;
-	json_auto_t *kept = kept_get(&n->sets, name);
+	json_auto_t *kept = kept_state_get(&n->sets, name);
 	struct app_value app;
 
-	if (v && objects_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
+	if (v && objects_read_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
 		return app.node;
 	if (v && !v->ordered && v->last.kind != END_NONE && v->last.kind != END_START)
 		return v->last.node;
-	return member_find(n->member, field_text(kept, "node"));
+	return member_find_node(n->member, field_text(kept, "node"));
 }
 
 /* A directory that an existing service gets is the one on its node, unless --node is changed too. Returns 0 if unknown. */
@@ -71,7 +71,7 @@ static uint32_t inherited_node(const struct command *c, json_t *old)
 
 	if (!old || (node && !field_equals(old, "node", node)))
 		return 0;
-	return json_array_size(json_object_get(old, "data")) ? assign_data_node(c->netd, stored_service(c))
+	return json_array_size(json_object_get(old, "data")) ? service_data_node(c->netd, stored_service(c))
 							     : last_node(c->netd, c->name);
 }
 
@@ -79,10 +79,10 @@ static uint32_t inherited_node(const struct command *c, json_t *old)
 static bool check_data_node(struct command *c, json_t *old)
 {
 	struct netd *n = c->netd;
-	const uint32_t recorded = assign_recorded_node(n, c->name, c->definition),
+	const uint32_t recorded = service_recorded_data_node(n, c->name, c->definition),
 		       inherited = inherited_node(c, old);
-	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_self(n->member);
-	const char *name = member_name(n->member, node);
+	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_number(n->member);
+	const char *name = member_node_name(n->member, node);
 	json_t *takeover = json_object_get(c->args, "takeover"), *dir;
 	size_t i;
 
@@ -92,7 +92,7 @@ static bool check_data_node(struct command *c, json_t *old)
 			 "run `netctl data forget` to keep the directory in use, or name the other node with "
 			 "--node",
 			 "%s: it has run on node %s, but an earlier record has its data on %s", c->name,
-			 member_name(n->member, inherited), name);
+			 member_node_name(n->member, inherited), name);
 		return false;
 	}
 	if (!old && recorded && takeover && !field_contains(takeover, "nodes", name)) {
@@ -103,7 +103,7 @@ static bool check_data_node(struct command *c, json_t *old)
 			 name);
 		return false;
 	}
-	if (member_witness(n->member, node) ||
+	if (member_node_is_witness(n->member, node) ||
 	    app_rules_check(&c->wanted.rules, RULES_START, name, false) != RULES_ALLOW) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "change --nodes, migrate the service first, or name the node of a new directory "
@@ -114,7 +114,7 @@ static bool check_data_node(struct command *c, json_t *old)
 	json_array_foreach(json_object_get(c->definition, "data"), i, dir)
 	{
 		const char *path = json_string_value(dir) ?: "";
-		const char *rival = data_rival_service(n, c->name, path, name);
+		const char *rival = data_find_owning_service(n, c->name, path, name);
 
 		if (rival) {
 			ctl_fail(c->request, CTL_FAILED, DATA_RIVAL_REMEDY,
@@ -129,7 +129,7 @@ static bool check_data_node(struct command *c, json_t *old)
 static bool check_volume(struct command *c)
 {
 	const char *volume = field_text(c->definition, "volume");
-	const struct volume_value *v = volume_of(volume_find(&c->netd->sets, volume));
+	const struct volume_value *v = volume_value_of(volume_find(&c->netd->sets, volume));
 	char rival[APP_NAME_MAX];
 
 	if (v ? v->phase == VOLUME_DELETING : !field_true(c->args, "volume_follows"))
@@ -146,7 +146,8 @@ static bool check_volume(struct command *c)
 /* `after` is NULL if the service is to be deleted. */
 static bool check_order(struct command *c, json_t *after)
 {
-	json_auto_t *refusal = order_refusal(c->netd, c->name, after, json_object_get(c->args, "earlier"));
+	json_auto_t *refusal =
+		order_refusal_text(c->netd, c->name, after, json_object_get(c->args, "earlier"));
 
 	if (refusal)
 		ctl_fail(c->request, CTL_FAILED,
@@ -207,10 +208,10 @@ static bool check_definition(struct command *c)
 
 	if (json_equal(old, c->definition))
 		return true;
-	if (!service_find(&n->sets, c->name) && objects_app(&n->sets, c->name, &app, NULL)) {
+	if (!service_find(&n->sets, c->name) && objects_read_app(&n->sets, c->name, &app, NULL)) {
 		ctl_fail(c->request, CTL_FAILED, "stop that application first, or choose another name",
 			 "%s: an application with this name is already running on %s", c->name,
-			 member_name(n->member, app.node));
+			 member_node_name(n->member, app.node));
 		return false;
 	}
 	if (flags & SERVICE_AFTER && !(member_require_level(n->member, c->request, LEVEL_0_4, "--after") &&
@@ -247,7 +248,7 @@ static bool check_add(struct command *c)
 
 static bool check_rollback(struct command *c)
 {
-	const struct kddm_object *previous = kept_previous(&c->netd->sets, c->name);
+	const struct kddm_object *previous = kept_previous_definition(&c->netd->sets, c->name);
 
 	if (!member_require_level(c->netd->member, c->request, LEVEL_0_4, "`netctl service rollback`"))
 		return false;
@@ -287,15 +288,16 @@ static bool check_restart(struct command *c, const struct kddm_object *service)
 		return true;
 	strcpy(i.service, c->name);
 	i.value = *(const struct instance_value *)obj->value;
-	if (i.value.state != INSTANCE_RUNNING || (order_of(c->netd, c->name, why) <= ORDER_SOON &&
-						  assign_next_node(c->netd, &i, service, obj->owner, why)))
+	if (i.value.state != INSTANCE_RUNNING ||
+	    (order_start_verdict(c->netd, c->name, why) <= ORDER_SOON &&
+	     assign_choose_next_node(c->netd, &i, service, obj->owner, why)))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "remove the cause, and repeat the command",
 		 "service %s keeps running and was not restarted: %s", c->name, why);
 	return false;
 }
 
-bool command_check(struct command *c)
+bool command_check_request(struct command *c)
 {
 	const struct kddm_object *service = stored_service(c);
 
@@ -306,7 +308,7 @@ bool command_check(struct command *c)
 		return check_add(c);
 	/* As with `vip del`, a command file may delete a service that no longer exists. */
 	if (!(c->verb == VERB_DEL && field_true(c->args, "missing_ok")) &&
-	    !service_of_request(c->netd, c->request, c->args))
+	    !service_find_for_request(c->netd, c->request, c->args))
 		return false;
 	if (c->verb == VERB_DEL)
 		return check_order(c, NULL);

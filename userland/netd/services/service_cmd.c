@@ -43,7 +43,7 @@ static void on_written(void *arg, const struct kddm_result *result)
 
 	if (!status && c->netd->ctl) {
 		c->changed = true;
-		command_wait(c);
+		command_await_result(c);
 	} else {
 		decide(c, may_retry && uv_now(c->netd->loop) - c->begun_ms < WRITE_MS ? 0 : status);
 	}
@@ -53,7 +53,7 @@ static void write_change(struct command *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, true);
 	struct service_value v;
-	const int r = command_change(c, b, &v);
+	const int r = command_apply_change(c, b, &v);
 
 	c->wanted = v;
 	if (!r) {
@@ -62,7 +62,7 @@ static void write_change(struct command *c)
 	}
 	kddm_batch_free(b);
 	if (r == KDDM_NO_CHANGE)
-		command_wait(c);
+		command_await_result(c);
 	else
 		decide(c, r);
 }
@@ -73,7 +73,7 @@ static void decide(void *arg, int status)
 
 	if (status || !c->netd->ctl) {
 		ctl_fail_status(c->request, status ?: -ENOTCONN, c->name);
-	} else if (command_check(c)) {
+	} else if (command_check_request(c)) {
 		write_change(c);
 		return;
 	}
@@ -105,8 +105,8 @@ static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 {
 	struct command *c = command_new(handler, r, args);
 
-	if (command_check(c))
-		ctl_ok(r, NULL);
+	if (command_check_request(c))
+		ctl_reply_ok(r, NULL);
 	command_free(c);
 }
 
@@ -115,7 +115,7 @@ static void on_caught_up(void *request, int status)
 	if (status)
 		ctl_fail_status(request, status, "cannot read the current state");
 	else
-		ctl_ok(request, NULL);
+		ctl_reply_ok(request, NULL);
 }
 
 /* netctl sends this request before it reads a definition that it is going to change. */
@@ -150,7 +150,7 @@ static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	struct app_value app;
 
-	if (objects_app(&n->sets, field_text(args, "app"), &app, NULL))
+	if (objects_read_app(&n->sets, field_text(args, "app"), &app, NULL))
 		ask_node(n, r, app.node, "service-reload", json_incref(args), RELOAD_MS + ASK_MS);
 	else
 		apps_fail_unknown(n, r, field_text(args, "app"));
@@ -175,5 +175,5 @@ int service_cmd_start(struct netd *n)
 	}
 	ctl_register(n->ctl, "catch-up", flags | CTL_OFTEN, ctl_catch_up, n);
 	ctl_register(n->ctl, "service-reload", CTL_ROOT | CTL_MEMBER, ctl_reload, n);
-	return peer_handle(n->peers, "service-reload", peer_reload, n);
+	return peer_register_handler(n->peers, "service-reload", peer_reload, n);
 }

@@ -27,7 +27,7 @@ __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 
 char *service_exit_text(struct netd *n, const struct instance_exit *last)
 {
-	const char *node = member_name(n->member, last->node);
+	const char *node = member_node_name(n->member, last->node);
 
 	switch (last->kind) {
 	case END_STATUS:
@@ -139,11 +139,11 @@ static const char *instance_state_name(const struct instance_value *v)
 static json_t *exit_json(struct netd *n, const struct instance_exit *last)
 {
 	_free_ char *text = service_exit_text(n, last);
-	json_t *o = json_pack("{ss ss? ss}", "node", member_name(n->member, last->node), "text", text,
+	json_t *o = json_pack("{ss ss? ss}", "node", member_node_name(n->member, last->node), "text", text,
 			      "output", last->output);
 
 	if (last->time_ms)
-		ctl_time_set(o, "time", last->time_ms);
+		ctl_set_time_field(o, "time", last->time_ms);
 	if (last->kind == END_STATUS || last->kind == END_START)
 		json_object_set_new(o, "status", json_integer(last->code));
 	if (last->kind == END_SIGNAL || last->kind == END_OOM)
@@ -157,15 +157,15 @@ static json_t *instance_json(struct netd *n, const struct service_value *service
 	const struct instance_value *v = obj->value;
 	_free_ char *reason = has_failed(v) ? service_failure_text(n, v) : NULL;
 	struct app_value app;
-	bool runs = objects_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
+	bool runs = objects_read_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
 	uint32_t node = runs ? app.node : obj->owner;
 	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : NULL, "node",
-			      node ? member_name(n->member, node) : NULL, "state", instance_state_name(v),
-			      "restarts", (json_int_t)v->restarts, "reason", reason, "last_exit",
-			      v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
+			      node ? member_node_name(n->member, node) : NULL, "state",
+			      instance_state_name(v), "restarts", (json_int_t)v->restarts, "reason", reason,
+			      "last_exit", v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
 
-	ctl_time_set(o, "since", v->since_ms);
-	if (v->state == INSTANCE_RUNNING && instance_outdated(service, v))
+	ctl_set_time_field(o, "since", v->since_ms);
+	if (v->state == INSTANCE_RUNNING && instance_is_outdated(service, v))
 		json_object_set_new(o, "outdated", json_true());
 	return o;
 }
@@ -199,7 +199,7 @@ static const char *service_state_name(const struct service_value *v, const struc
 	return t->running >= v->instances && !t->outdated ? "running" : "starting";
 }
 
-json_t *service_json(struct netd *n, const struct kddm_object *service)
+json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 {
 	const struct service_value *v = service->value;
 	struct tally t = {.instances = json_array(), .nodes = json_array()};
@@ -210,16 +210,17 @@ json_t *service_json(struct netd *n, const struct kddm_object *service)
 	for (unsigned int i = 0; i < v->instances || instance_find(&n->sets, name, i); i++)
 		if (instance_find(&n->sets, name, i))
 			count_instance(&t, instance_json(n, v, instance_find(&n->sets, name, i)));
-	return json_pack(
-		"{ss ss si si so si sO* so so* ss*}", "service", name, "state",
-		service_state_name(v, &t, order_of(n, name, NULL) == ORDER_HALT), "running", t.running,
-		"wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes", t.nodes, "restarts", t.restarts,
-		"reason", v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
-		t.instances, "stale", member_is_current(n->member) ? NULL : json_true(), "data_node",
-		v->flags & SERVICE_DATA ? member_name(n->member, assign_data_node(n, service)) : NULL);
+	return json_pack("{ss ss si si so si sO* so so* ss*}", "service", name, "state",
+			 service_state_name(v, &t, order_start_verdict(n, name, NULL) == ORDER_HALT),
+			 "running", t.running, "wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes",
+			 t.nodes, "restarts", t.restarts, "reason",
+			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
+			 t.instances, "stale", member_is_current(n->member) ? NULL : json_true(), "data_node",
+			 v->flags & SERVICE_DATA ? member_node_name(n->member, service_data_node(n, service))
+						 : NULL);
 }
 
-void service_problems(struct netd *n, json_t *problems)
+void service_list_problems(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;
 	char name[APP_NAME_MAX];
@@ -240,7 +241,7 @@ void service_problems(struct netd *n, json_t *problems)
 			continue;
 		service_name(obj, name);
 		service = service_find(&n->sets, name);
-		if (!service || !instance_wanted(service->value, v->index))
+		if (!service || !instance_is_wanted(service->value, v->index))
 			continue;
 		why = service_failure_text(n, v);
 		json_array_append_new(
@@ -253,12 +254,12 @@ void service_problems(struct netd *n, json_t *problems)
 
 /* ---- commands ---- */
 
-const struct kddm_object *service_of_request(struct netd *n, struct ctl_request *r, json_t *args)
+const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args)
 {
 	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&n->sets, name);
 
-	if (!service && objects_app(&n->sets, name, NULL, NULL))
+	if (!service && objects_read_app(&n->sets, name, NULL, NULL))
 		ctl_fail(r, CTL_FAILED, "use `netctl signal`, or name one of `netctl services`",
 			 "%s is an application and not a service", name);
 	else if (!service)
@@ -279,8 +280,8 @@ static void hide_secrets(json_t *layer)
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_value *v = service->value;
-	json_t *row = service_json(n, service), *definition = service_definition(service);
-	json_auto_t *kept = kept_get(&n->sets, field_text(row, "service"));
+	json_t *row = service_to_json(n, service), *definition = service_definition(service);
+	json_auto_t *kept = kept_state_get(&n->sets, field_text(row, "service"));
 
 	json_object_set_new(row, "resolved",
 			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
@@ -305,21 +306,21 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool secrets = field_true(args, "secrets"), given = field_true(args, "given");
-	_free_ json_t **rows = calloc(kddm_count(n->sets.services) + 1, sizeof(*rows));
+	_free_ json_t **rows = calloc(kddm_count_objects(n->sets.services) + 1, sizeof(*rows));
 	const struct kddm_object *obj, *only = NULL;
 	json_t *list;
 	size_t count = 0;
 
-	if (!rows || (secrets && ctl_uid(r))) {
+	if (!rows || (secrets && ctl_caller_uid(r))) {
 		ctl_fail(r, CTL_FAILED, rows ? "run netctl as root" : NULL, "%s",
 			 rows ? "only root may read the environment of a service" : "out of memory");
 		return;
 	}
 	if (field_true(args, "missing_ok") && !service_find(&n->sets, field_text(args, "name"))) {
-		ctl_ok(r, NULL);
+		ctl_reply_ok(r, NULL);
 		return;
 	}
-	if (json_object_get(args, "name") && !(only = service_of_request(n, r, args)))
+	if (json_object_get(args, "name") && !(only = service_find_for_request(n, r, args)))
 		return;
 	kddm_for_each(n->sets.services, obj)
 	{
@@ -327,13 +328,14 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 			 : service_is_definition(obj) &&
 				    !(given &&
 				      ((const struct service_value *)obj->value)->goal == SERVICE_DELETE))
-			rows[count++] = given ? row_with_definition(n, obj, secrets) : service_json(n, obj);
+			rows[count++] = given ? row_with_definition(n, obj, secrets)
+					      : service_to_json(n, obj);
 	}
 	qsort(rows, count, sizeof(*rows), by_name);
 	list = json_array();
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(list, rows[i]);
-	ctl_ok(r, list);
+	ctl_reply_ok(r, list);
 }
 
 void service_report_start(struct netd *n)

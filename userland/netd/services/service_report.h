@@ -11,14 +11,14 @@ struct ctl_request;
 struct netd;
 
 /* Returns a row of `netctl services`. It contains no secrets. */
-json_t *service_json(struct netd *n, const struct kddm_object *service);
+json_t *service_to_json(struct netd *n, const struct kddm_object *service);
 /* Appends a warning for `netctl status` for each service that lacks an instance. */
-void service_problems(struct netd *n, json_t *problems);
+void service_list_problems(struct netd *n, json_t *problems);
 
 /* Returns true if an instance with at least the index `first` has a record. */
 bool service_has_instances(struct netd *n, const char *name, unsigned int first);
 /* Returns the service that args["name"] names. Otherwise fails `r` and returns NULL. */
-const struct kddm_object *service_of_request(struct netd *n, struct ctl_request *r, json_t *args);
+const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args);
 
 /* These return a string that the caller frees. The subject of the text is the instance. */
 char *service_exit_text(struct netd *n, const struct instance_exit *last);

@@ -31,10 +31,10 @@ static void answer(void *arg)
 {
 	struct command *c = arg;
 	const struct kddm_object *service = service_find(&c->netd->sets, c->name);
-	json_t *row = service ? service_json(c->netd, service)
+	json_t *row = service ? service_to_json(c->netd, service)
 			      : json_pack("{ss ss}", "service", c->name, "state", "deleted");
 	json_auto_t *affected = c->wanted.goal == SERVICE_RUN ? json_object()
-							      : order_dependents(c->netd, c->name);
+							      : order_list_dependents(c->netd, c->name);
 	json_t *dependents = json_array(), *unused;
 	const char *name;
 
@@ -47,7 +47,7 @@ static void answer(void *arg)
 	add_unless_empty(row, "dependents", dependents);
 	add_unless_empty(row, "killed", service_kills_since(c->kills, affected));
 	json_object_set_new(row, "changed", json_boolean(c->changed));
-	ctl_ok(c->request, row);
+	ctl_reply_ok(c->request, row);
 	end_wait(c);
 }
 
@@ -59,7 +59,7 @@ static enum outcome start_outcome(struct command *c, const struct service_value 
 {
 	bool open = service_has_instances(c->netd, c->name, service->instances), restarts = false,
 	     is_blocked = false;
-	const enum order order = order_of(c->netd, c->name, NULL);
+	const enum order order = order_start_verdict(c->netd, c->name, NULL);
 
 	for (unsigned int i = 0; i < service->instances; i++) {
 		const struct kddm_object *obj = instance_find(&c->netd->sets, c->name, i);
@@ -67,13 +67,13 @@ static enum outcome start_outcome(struct command *c, const struct service_value 
 		const bool current = v && v->serial >= c->wanted.serial;
 
 		if (v && v->state == INSTANCE_RUNNING && order != ORDER_HALT &&
-		    !(current && *v->waits && instance_outdated(service, v))) {
-			restarts |= instance_outdated(service, v);
+		    !(current && *v->waits && instance_is_outdated(service, v))) {
+			restarts |= instance_is_outdated(service, v);
 		} else if (current && *v->waits && (!v->ordered || order > ORDER_SOON)) {
 			*failed = v;
 			/* A node of release 0.3 waits for every instance with a lower index. */
-			is_blocked |= !instance_outdated(service, v) ||
-				      (v->state == INSTANCE_RUNNING && !kept_is_usable(c->netd));
+			is_blocked |= !instance_is_outdated(service, v) ||
+				      (v->state == INSTANCE_RUNNING && !kept_state_is_usable(c->netd));
 		} else if (current && v->failures && !*v->waits && v->state != INSTANCE_RUNNING) {
 			*failed = v;
 			return OUTCOME_FAILED;
@@ -143,7 +143,7 @@ static void settle(struct command *c)
 		outcome = start_outcome(c, obj->value, &failed);
 	else if (c->wanted.goal == SERVICE_DELETE ? obj != NULL
 						  : service_has_instances(c->netd, c->name, 0) ||
-							    order_dependents_run(c->netd, c->name))
+							    order_dependents_are_running(c->netd, c->name))
 		outcome = OUTCOME_OPEN;
 	else
 		outcome = OUTCOME_DONE;
@@ -153,7 +153,7 @@ static void settle(struct command *c)
 		answer(c);
 }
 
-void service_wait_settle(struct netd *n)
+void service_wait_check_commands(struct netd *n)
 {
 	for (struct command *c = waiting, *next; c; c = next) {
 		next = c->next;
@@ -170,7 +170,7 @@ void service_wait_settle(struct netd *n)
 	}
 }
 
-void command_wait(struct command *c)
+void command_await_result(struct command *c)
 {
 	if (field_true(c->args, "no_wait")) {
 		answer(c);

@@ -98,13 +98,13 @@ void instance_write(struct netd *n, const struct instance *i, const struct insta
 	strcpy(w->service, i->service);
 	instance_key(i->service, i->value.index, key);
 	if (v)
-		kddm_grab(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version, owner);
+		kddm_grab_object(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version, owner);
 	else
 		kddm_remove(b, n->sets.services, key, strlen(key), i->version);
 	kddm_submit(b, on_written, w);
 }
 
-void instances_each(struct netd *n, instance_fn *fn, void *arg)
+void instances_for_each(struct netd *n, instance_fn *fn, void *arg)
 {
 	const struct kddm_object *obj;
 	char service[APP_NAME_MAX];
@@ -134,16 +134,16 @@ static void add_running_facts(struct pass *p, const struct instance *i, const st
 	json_t *generation = json_object_get(hello, "generation");
 	enum kept_state kept;
 
-	if (f->halted || !instance_wanted(f->service, v->index)) {
+	if (f->halted || !instance_is_wanted(f->service, v->index)) {
 		f->needed = (f->halted || f->service->goal != SERVICE_RUN) &&
-			    order_dependents_run(n, i->service);
-	} else if (instance_outdated(f->service, v)) {
+			    order_dependents_are_running(n, i->service);
+	} else if (instance_is_outdated(f->service, v)) {
 		if (v->state == INSTANCE_RUNNING)
-			rolling_facts(n, i, service, f, p->why);
+			rolling_restart_gather_facts(n, i, service, f, p->why);
 	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
 		f->is_mistaken = true;
 	} else if (hello) {
-		kept = kept_store(n, i, app);
+		kept = kept_state_store(n, i, app);
 		f->is_mistaken = kept == KEPT_OTHER_IMAGE;
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   launch_is_ready(n, v->app, app);
@@ -154,12 +154,12 @@ static void add_local_facts(struct pass *p, const struct instance *i, const stru
 			    const struct app_value *app, struct instance_facts *f)
 {
 	struct netd *n = p->netd;
-	const enum order order = order_of(n, i->service, NULL);
+	const enum order order = order_start_verdict(n, i->service, NULL);
 
 	f->halted = order == ORDER_HALT;
 	if (!f->app_node) {
 		f->supervised = supervisors_find(apps_supervisors(n->apps), i->value.app);
-		f->usable = service && order == ORDER_GO && assign_usable(n, i, service, p->self);
+		f->usable = service && order == ORDER_GO && assign_node_is_usable(n, i, service, p->self);
 		f->killed = launch_was_killed(&i->value);
 	} else if (service && f->app_node == p->self && i->value.state != INSTANCE_STOPPING) {
 		add_running_facts(p, i, service, app, f);
@@ -174,8 +174,8 @@ static void stop_app(struct pass *p, const char *app)
 	json_int_t asked = json_integer_value(json_object_get(services.stopping, app));
 
 	if (k && now - asked >= RETRY_MS) {
-		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS, supervisor_ignore,
-				NULL);
+		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
 		asked = now;
 	}
 	json_object_set_new(p->stopping, app, json_integer(asked));
@@ -187,9 +187,10 @@ static void stop_instance(struct pass *p, const struct instance_value *v)
 {
 	struct app_value app;
 
-	if (!json_object_get(services.stopping, v->app) && objects_app(&p->netd->sets, v->app, &app, NULL) &&
-	    app.share == 1 && llabs(realtime_ms() - (int64_t)v->since_ms) < REDIRECT_MS &&
-	    claims_group_connections(p->netd->claims, v->app) == -EBUSY)
+	if (!json_object_get(services.stopping, v->app) &&
+	    objects_read_app(&p->netd->sets, v->app, &app, NULL) && app.share == 1 &&
+	    llabs(realtime_ms() - (int64_t)v->since_ms) < REDIRECT_MS &&
+	    claims_group_count_connections(p->netd->claims, v->app) == -EBUSY)
 		services_wake(POLL_MS);
 	else
 		stop_app(p, v->app);
@@ -213,13 +214,14 @@ static void write_step(struct pass *p, const struct instance *i, const struct kd
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
 	if (step->action == ACT_REPLACE)
-		rolling_guard(n, b, i, service);
+		rolling_restart_add_guard(n, b, i, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
-	    order_of(n, i->service, NULL) != ORDER_HALT)
-		rolling_redirect(n, b, i, v);
+	    order_start_verdict(n, i->service, NULL) != ORDER_HALT)
+		rolling_restart_redirect_clients(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
-	    v->goal != SERVICE_DELETE && !is_shared && kept_is_usable(n))
-		kept_set(b, &n->sets, i->service, "node", json_string(member_self_name(n->member)));
+	    v->goal != SERVICE_DELETE && !is_shared && kept_state_is_usable(n))
+		kept_state_set_field(b, &n->sets, i->service, "node",
+				     json_string(member_own_name(n->member)));
 	instance_write(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
 }
 
@@ -255,7 +257,7 @@ static void carry_out(struct pass *p, const struct instance *i, const struct kdd
 		try_assign(p, i, service->value);
 		break;
 	case ACT_TRY:
-		rolling_try(p->netd, i->value.app, service);
+		rolling_restart_try_definition(p->netd, i->value.app, service);
 		break;
 	case ACT_LAUNCH:
 		launch_begin(p->netd, i->value.app, service);
@@ -277,7 +279,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	struct app_value app;
 	struct instance i;
 
-	if (objects_app(&p->netd->sets, v->app, &app, NULL)) {
+	if (objects_read_app(&p->netd->sets, v->app, &app, NULL)) {
 		f.name_taken = !(app.flags & APP_SERVICE);
 		f.app_node = f.name_taken ? 0 : app.node;
 	}
@@ -295,7 +297,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 		add_local_facts(p, &i, service, &app, &f);
 	if (find_write(i.service, v->index) || !find_write("", 0))
 		return;
-	instance_decide(&f, &step);
+	instance_decide_step(&f, &step);
 	carry_out(p, &i, service, &step);
 }
 
@@ -308,7 +310,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	service_name(obj, name);
-	for (unsigned int index = 0; instance_wanted(service, index); index++) {
+	for (unsigned int index = 0; instance_is_wanted(service, index); index++) {
 		if (instance_find(&p->netd->sets, name, index) || find_write(name, index))
 			continue;
 		struct instance i = {.value = {.index = (uint16_t)index, .state = INSTANCE_UNPLACED}};
@@ -339,7 +341,7 @@ static void stop_other_apps(struct pass *p)
 	{
 		if (obj->owner != p->self)
 			continue;
-		objects_name(obj, name);
+		objects_key_to_name(obj, name);
 		object_read(obj, &v, sizeof(v));
 		if (v.flags & APP_SERVICE ? !json_object_get(p->known, name)
 					  : is_shut_down || carrier_is_abandoned(p->netd, name, &v))
@@ -350,7 +352,7 @@ static void stop_other_apps(struct pass *p)
 static void examine_tables(struct netd *n)
 {
 	struct pass p = {.netd = n,
-			 .self = member_self(n->member),
+			 .self = member_own_number(n->member),
 			 .leader = member_is_leader(n->member),
 			 .retry = uv_now(n->loop) >= services.retry_ms,
 			 .known = json_object(),
@@ -365,10 +367,10 @@ static void examine_tables(struct netd *n)
 			examine_service(&p, obj);
 	}
 	stop_other_apps(&p);
-	rolling_sweep();
+	rolling_restart_sweep();
 	if (p.leader) {
-		kept_prune(n);
-		shutdown_examine(n);
+		kept_state_prune(n);
+		shutdown_check_progress(n);
 	}
 	if (p.retry && !p.interrupted)
 		services.retry_ms = uv_now(n->loop) + RETRY_MS;
@@ -381,16 +383,16 @@ static void examine_all(uv_timer_t *t)
 {
 	struct netd *n = services.netd;
 
-	if (apps_settled(n) && member_status(n->member) == MEMBER_LIVE)
+	if (apps_are_settled(n) && member_status(n->member) == MEMBER_LIVE)
 		examine_tables(n);
-	else if (kddm_count(n->sets.services) || member_is_shut_down(n->member))
+	else if (kddm_count_objects(n->sets.services) || member_is_shut_down(n->member))
 		services_wake(RETRY_MS / 10);
-	service_wait_settle(n);
+	service_wait_check_commands(n);
 }
 
 /* ---- events ---- */
 
-void services_supervisor_changed(void)
+void services_on_supervisor_changed(void)
 {
 	services_wake(0);
 }
@@ -444,7 +446,7 @@ static void on_service_updated(void *arg, const struct kddm_object *old, const s
 	if (is && is->state == INSTANCE_STOPPING && is->last.time_ms != was->last.time_ms &&
 	    !strcmp(is->app, was->app))
 		service_kills_add(arg, is);
-	if (is && obj->owner == member_self(((struct netd *)arg)->member) &&
+	if (is && obj->owner == member_own_number(((struct netd *)arg)->member) &&
 	    (is->state == INSTANCE_RUNNING || is->since_ms == was->since_ms))
 		launch_forget_start(was->app);
 	else
@@ -496,11 +498,11 @@ int services_start(struct netd *n)
 	services.beat = (struct beat){.every_ms = RETRY_MS / 2, .due = on_beat, .arg = n};
 	beat_start(&services.beat);
 	service_report_start(n);
-	kept_start(n);
+	kept_state_start(n);
 	err = service_cmd_start(n) ?: rolling_start(n) ?: carrier_start(n) ?: shutdown_start(n) ?: node_files_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
-		err = kddm_link(watched[i], &other, n);
-	return err ?: kddm_link(n->sets.services, &own, n) ?: kddm_link(kddm_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
+		err = kddm_add_observer(watched[i], &other, n);
+	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
 }
 
 void services_stop(struct netd *n)
@@ -510,7 +512,7 @@ void services_stop(struct netd *n)
 	beat_stop(&services.beat);
 	service_wait_stop();
 	launch_stop();
-	rolling_sweep();
-	kept_stop();
+	rolling_restart_sweep();
+	kept_state_stop();
 	node_files_stop();
 }

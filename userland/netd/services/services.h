@@ -15,8 +15,8 @@ int services_start(struct netd *n);
 void services_stop(struct netd *n);
 
 /* Report that a local application has exited, and that a supervisor has come, gone or become ready. */
-void services_app_exited(struct supervisor *k, json_t *event);
-void services_supervisor_changed(void);
+void services_on_app_exited(struct supervisor *k, json_t *event);
+void services_on_supervisor_changed(void);
 /* Fails the request and returns true if `node` has the data of a service. */
 bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
 

@@ -57,7 +57,7 @@ static void peer_released(void *arg, uint32_t from, json_t *request, struct peer
 	struct netd *n = arg;
 
 	peer_call_answer(call, json_pack("{sb}", "released",
-					 member_is_shut_down(n->member) && !volumes_any_mounted(n)));
+					 member_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
 }
 
 static void on_powered_off(void *arg, const struct spawn_result *result)
@@ -83,7 +83,7 @@ static void peer_power_off(void *arg, uint32_t from, json_t *request, struct pee
 	const bool obeys = member_is_shut_down(n->member);
 
 	if (obeys)
-		later_call(n->loop, POWER_OFF_MS, power_off, n);
+		deferred_call_schedule(n->loop, POWER_OFF_MS, power_off, n);
 	peer_call_answer(call, json_pack("{sb}", "off", obeys));
 }
 
@@ -116,7 +116,7 @@ static void finish(void *arg, json_t *powered_off)
 	json_object_update_new(s->result,
 			       json_pack("{so so so}", "killed", service_kills_since(s->kills, NULL),
 					 "powered_off", nodes, "unreached", failed));
-	ctl_ok(s->request, json_incref(s->result));
+	ctl_reply_ok(s->request, json_incref(s->result));
 	shutdown_free(s);
 }
 
@@ -128,7 +128,7 @@ static void on_released(void *arg, json_t *answers)
 	char text[160];
 
 	if (!s->netd->datapath || (node && uv_now(s->netd->loop) - s->idle_ms < RELEASE_MS)) {
-		later_call(s->netd->loop, POLL_MS, poll_applications, s);
+		deferred_call_schedule(s->netd->loop, POLL_MS, poll_applications, s);
 	} else if (node) {
 		snprintf(text, sizeof(text), "node %s does not respond, or still has a volume mounted", node);
 		shutdown_fail(s, CTL_FAILED, "see `netctl volumes`, and repeat the command", text);
@@ -152,9 +152,9 @@ static void report_stops(struct shutdown *s, json_t *stopped)
 				first = app;
 		}
 		json_array_append_new(json_object_get(s->result, "stopped"), json_string(first));
-		ctl_event(s->request, json_pack("{ss sI}", "app", first, "left",
-						(json_int_t)(json_object_size(s->running) +
-							     json_object_size(stopped) - 1)));
+		ctl_send_event(s->request, json_pack("{ss sI}", "app", first, "left",
+						     (json_int_t)(json_object_size(s->running) +
+								  json_object_size(stopped) - 1)));
 		json_object_del(stopped, first);
 	}
 }
@@ -176,7 +176,7 @@ static bool follow_applications(struct shutdown *s)
 	{
 		_free_ char *service = must(strndup(app, strcspn(app, "@")));
 		json_auto_t *dependents =
-			json_object_get(s->running, app) ? NULL : order_dependents(s->netd, service);
+			json_object_get(s->running, app) ? NULL : order_list_dependents(s->netd, service);
 
 		if (dependents)
 			json_object_set_new(stopped, app,
@@ -201,7 +201,7 @@ static void poll_applications(void *arg)
 		shutdown_fail(s, CTL_FAILED, "see `netctl services`", "it was cancelled");
 	} else if (follow_applications(s)) {
 		s->idle_ms = uv_now(n->loop);
-		later_call(n->loop, POLL_MS, poll_applications, s);
+		deferred_call_schedule(n->loop, POLL_MS, poll_applications, s);
 	} else {
 		datapath_ask(n->datapath, 0, "shutdown-released", request, ASK_MS, on_released, s);
 	}
@@ -260,7 +260,7 @@ static void on_ended(void *is_writing, const struct member_error *error)
 	services_wake(error ? POLL_MS : 0);
 }
 
-void shutdown_examine(struct netd *n)
+void shutdown_check_progress(struct netd *n)
 {
 	static bool is_writing;
 
@@ -274,6 +274,6 @@ void shutdown_examine(struct netd *n)
 int shutdown_start(struct netd *n)
 {
 	ctl_register(n->ctl, "shutdown", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_shutdown, n);
-	return peer_handle(n->peers, "shutdown-released", peer_released, n)
-		       ?: peer_handle(n->peers, "power-off", peer_power_off, n);
+	return peer_register_handler(n->peers, "shutdown-released", peer_released, n)
+		       ?: peer_register_handler(n->peers, "power-off", peer_power_off, n);
 }

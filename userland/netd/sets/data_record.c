@@ -12,7 +12,7 @@ static bool is_used(const struct data_entry *e)
 	return e->state || e->incoming || e->old;
 }
 
-bool data_is_empty(const struct data_value *v)
+bool data_record_is_empty(const struct data_value *v)
 {
 	data_for_each_entry(v, e)
 	{
@@ -22,11 +22,11 @@ bool data_is_empty(const struct data_value *v)
 	return true;
 }
 
-const struct data_entry *data_current(const struct data_value *v)
+const struct data_entry *data_record_current_entry(const struct data_value *v)
 {
 	data_for_each_entry(v, e)
 	{
-		if (data_is_current(e))
+		if (data_entry_is_current(e))
 			return e;
 	}
 	return NULL;
@@ -44,7 +44,7 @@ const struct data_entry *data_entry(const struct data_value *v, const char *node
 	return &none;
 }
 
-struct data_entry *data_entry_add(struct data_value *v, const char *node)
+struct data_entry *data_record_add_entry(struct data_value *v, const char *node)
 {
 	struct data_entry *spare = NULL;
 
@@ -74,17 +74,17 @@ static size_t name_index(const struct data_value *v, const char *app)
 	return i;
 }
 
-bool data_has_name(const struct data_value *v, const char *app)
+bool data_record_has_name(const struct data_value *v, const char *app)
 {
 	return *app && name_index(v, app) < DATA_NAMES;
 }
 
-uint64_t data_used_ms(const struct data_value *v, const char *app)
+uint64_t data_last_used_ms(const struct data_value *v, const char *app)
 {
-	return data_has_name(v, app) ? v->used_ms[name_index(v, app)] : 0;
+	return data_record_has_name(v, app) ? v->used_ms[name_index(v, app)] : 0;
 }
 
-void data_drop_name(struct data_value *v, const char *app)
+void data_record_drop_name(struct data_value *v, const char *app)
 {
 	size_t i = name_index(v, app);
 
@@ -97,7 +97,7 @@ void data_drop_name(struct data_value *v, const char *app)
 	memset(v->names + DATA_NAMES - 1, 0, sizeof(*v->names));
 }
 
-void data_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared)
+void data_record_note_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared)
 {
 	size_t i = name_index(v, app);
 
@@ -120,7 +120,8 @@ void data_use(struct data_value *v, const char *app, uint64_t used_ms, const cha
 static void supersede(struct data_value *v, const char *node, enum data_state state, bool gives_up,
 		      uint64_t now_ms)
 {
-	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);
+	struct data_entry *to = data_record_add_entry(v, node),
+			  *from = (struct data_entry *)data_record_current_entry(v);
 
 	if (from && from != to) {
 		from->state = DATA_STALE;
@@ -135,20 +136,20 @@ static void supersede(struct data_value *v, const char *node, enum data_state st
 	v->since_ms = now_ms;
 }
 
-void data_switch(struct data_value *v, const char *node, bool restored, uint64_t now_ms)
+void data_record_switch_node(struct data_value *v, const char *node, bool restored, uint64_t now_ms)
 {
 	supersede(v, node, DATA_ARRIVED, restored, now_ms);
-	data_entry_add(v, node)->identity = 0;
+	data_record_add_entry(v, node)->identity = 0;
 }
 
-void data_revert(struct data_value *v, const char *node, uint64_t now_ms)
+void data_record_revert(struct data_value *v, const char *node, uint64_t now_ms)
 {
 	supersede(v, node, DATA_RETURNING, true, now_ms);
 }
 
-void data_accept(struct data_value *v, uint64_t identity, uint64_t now_ms)
+void data_record_accept_copy(struct data_value *v, uint64_t identity, uint64_t now_ms)
 {
-	struct data_entry *e = (struct data_entry *)data_current(v);
+	struct data_entry *e = (struct data_entry *)data_record_current_entry(v);
 
 	e->state = DATA_ARRIVED;
 	e->identity = identity;
@@ -156,9 +157,10 @@ void data_accept(struct data_value *v, uint64_t identity, uint64_t now_ms)
 	v->since_ms = now_ms;
 }
 
-void data_take_back(struct data_value *v, const char *node)
+void data_record_undo_switch(struct data_value *v, const char *node)
 {
-	struct data_entry *to = data_entry_add(v, node), *from = (struct data_entry *)data_current(v);
+	struct data_entry *to = data_record_add_entry(v, node),
+			  *from = (struct data_entry *)data_record_current_entry(v);
 
 	from->state = DATA_ABSENT;
 	from->incoming = INCOMING_REJECTED;
@@ -169,7 +171,7 @@ void data_take_back(struct data_value *v, const char *node)
 
 /* ---- tasks ---- */
 
-enum data_task data_task(const struct data_entry *e)
+enum data_task data_entry_pending_task(const struct data_entry *e)
 {
 	if (e->incoming)
 		return e->incoming == INCOMING_PENDING ? DATA_REJECT : DATA_ROLL_BACK;
@@ -186,11 +188,11 @@ enum data_task data_task(const struct data_entry *e)
 	return e->old == OLD_PRUNED ? DATA_PRUNE : DATA_NO_TASK;
 }
 
-void data_task_done(struct data_value *v, const char *node, uint64_t identity)
+void data_entry_complete_task(struct data_value *v, const char *node, uint64_t identity)
 {
-	struct data_entry *e = data_entry_add(v, node);
+	struct data_entry *e = data_record_add_entry(v, node);
 
-	switch (data_task(e)) {
+	switch (data_entry_pending_task(e)) {
 	case DATA_NO_TASK:
 		break;
 	case DATA_REJECT:

@@ -25,7 +25,7 @@ static bool data_valid(const void *key, size_t key_len, const void *value, size_
 	{
 		if (!memchr(e->node, 0, sizeof(e->node)))
 			return false;
-		current += data_is_current(e);
+		current += data_entry_is_current(e);
 	}
 	return current <= 1;
 }
@@ -45,10 +45,12 @@ static const struct kddm_object *find(const struct objects *sets, const char *ap
 
 	kddm_for_each(sets->data, obj)
 	{
-		const struct data_value *v = data_of(obj);
+		const struct data_value *v = data_record_of_object(obj);
 
-		if (data_has_name(v, app) && (!dir || !strcmp(v->path, dir)) && data_current(v) &&
-		    (!found || data_used_ms(v, app) > data_used_ms(data_of(found), app)))
+		if (data_record_has_name(v, app) && (!dir || !strcmp(v->path, dir)) &&
+		    data_record_current_entry(v) &&
+		    (!found ||
+		     data_last_used_ms(v, app) > data_last_used_ms(data_record_of_object(found), app)))
 			found = obj;
 	}
 	return found;
@@ -59,7 +61,7 @@ const struct kddm_object *data_table_find(const struct objects *sets, const char
 	return find(sets, app, dir);
 }
 
-const struct kddm_object *data_table_latest(const struct objects *sets, const char *app)
+const struct kddm_object *data_table_find_latest(const struct objects *sets, const char *app)
 {
 	return find(sets, app, NULL);
 }
@@ -68,7 +70,7 @@ const char *data_table_node(const struct objects *sets, const char *app, const c
 {
 	const struct kddm_object *obj = find(sets, app, dir);
 
-	return obj ? data_current(data_of(obj))->node : NULL;
+	return obj ? data_record_current_entry(data_record_of_object(obj))->node : NULL;
 }
 
 static struct data_key new_key(const struct objects *sets, const struct data_value *v)
@@ -85,7 +87,7 @@ int data_table_put(struct kddm_batch *b, const struct objects *sets, const struc
 {
 	const struct data_key key = obj ? *(const struct data_key *)obj->key : new_key(sets, v);
 
-	if (obj && data_is_empty(v))
+	if (obj && data_record_is_empty(v))
 		return kddm_remove(b, sets->data, &key, sizeof(key), obj->version);
 	return kddm_put(b, sets->data, &key, sizeof(key), v, PATH_AT + strlen(v->path) + 1,
 			obj ? obj->version : KDDM_ABSENT);

@@ -69,13 +69,13 @@ const char *data_table_node(const struct objects *sets, const char *app, const c
 /* These return NULL if there is no such record. */
 const struct kddm_object *data_table_find(const struct objects *sets, const char *app, const char *dir);
 /* Returns the record that `app` has used last. */
-const struct kddm_object *data_table_latest(const struct objects *sets, const char *app);
+const struct kddm_object *data_table_find_latest(const struct objects *sets, const char *app);
 
 /* Adds a write of `v` that is conditional on `obj`, which is NULL for a new record. */
 int data_table_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
 		   const struct data_value *v);
 
-static inline const struct data_value *data_of(const struct kddm_object *obj)
+static inline const struct data_value *data_record_of_object(const struct kddm_object *obj)
 {
 	return (const struct data_value *)obj->value;
 }

@@ -163,8 +163,8 @@ int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t
 	return lengths_ok(key_len, value_len) ? batch_add(b, op, set, key, value) : -EINVAL;
 }
 
-int kddm_grab(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
-	      size_t value_len, uint64_t expect, uint32_t owner)
+int kddm_grab_object(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+		     const void *value, size_t value_len, uint64_t expect, uint32_t owner)
 {
 	struct kddm_wire_op op = {.kind = KDDM_OP_GRAB,
 				  .key_len = (uint16_t)key_len,
@@ -258,7 +258,7 @@ static void on_entry_done(void *arg, uint64_t index)
 	if (k->n_askers)
 		answer_askers(k);
 	if (k->node && k->waiters)
-		kddm_told_applied(k, k->node, 0);
+		kddm_on_applied_report(k, k->node, 0);
 }
 
 static const struct kddm_fsm_events fsm_events = {
@@ -266,7 +266,7 @@ static const struct kddm_fsm_events fsm_events = {
 	.entry_done = on_entry_done,
 };
 
-void kddm_reap(struct kddm *k)
+void kddm_run_done_callbacks(struct kddm *k)
 {
 	struct waiter *w;
 
@@ -315,9 +315,9 @@ void kddm_free(struct kddm *k)
 
 	if (!k)
 		return;
-	kddm_identify(k, 0, 0);
+	kddm_set_identity(k, 0, 0);
 	finish_all(k, &k->node_ops, -ENOTCONN, -ETIMEDOUT);
-	kddm_reap(k);
+	kddm_run_done_callbacks(k);
 	while ((w = k->waiters)) {
 		k->waiters = w->next;
 		free(w);
@@ -328,9 +328,9 @@ void kddm_free(struct kddm *k)
 	free(k);
 }
 
-void kddm_forget(struct kddm *k)
+void kddm_clear_all_sets(struct kddm *k)
 {
-	kddm_identify(k, 0, 0);
+	kddm_set_identity(k, 0, 0);
 	kddm_fsm_forget(&k->fsm);
 	k->inbox.len = 0;
 	k->n_askers = 0;
@@ -370,7 +370,7 @@ void kddm_start(struct kddm *k)
 	k->started = true;
 }
 
-void kddm_identify(struct kddm *k, uint32_t node, uint64_t incarnation)
+void kddm_set_identity(struct kddm *k, uint32_t node, uint64_t incarnation)
 {
 	if (!incarnation)
 		finish_all(k, &k->node_ops, -ENOTCONN, -ETIMEDOUT);
@@ -419,7 +419,7 @@ void kddm_submit_node_op(struct kddm *k, uint8_t kind, const struct node_info *i
 	queue_add(&k->node_ops, b);
 }
 
-void kddm_resigned(struct kddm *k)
+void kddm_on_resigned(struct kddm *k)
 {
 	struct kddm_batch **p = &k->node_ops.first;
 
@@ -542,7 +542,7 @@ static bool has_work(struct kddm *k)
 	return k->inbox.len || has_unsent(&k->node_ops, SENT_MAX) || has_unsent(&k->pending, SENT_MAX);
 }
 
-bool kddm_idle(struct kddm *k)
+bool kddm_is_idle(struct kddm *k)
 {
 	return !k->in_flight && !has_work(k);
 }
@@ -572,7 +572,7 @@ void kddm_resend(struct kddm *k)
 		w->asked_ms = 0;
 }
 
-void kddm_proposed(struct kddm *k)
+void kddm_on_proposed(struct kddm *k)
 {
 	if (k->in_flight)
 		k->in_flight--;
@@ -678,7 +678,7 @@ static void waiter_ask(struct kddm *k, struct waiter *w)
 void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
 		       unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg)
 {
-	size_t room = n ? n : kddm_count(k->fsm.nodes);
+	size_t room = n ? n : kddm_count_objects(k->fsm.nodes);
 	struct waiter **end = &k->waiters, *w = must(calloc(1, sizeof(*w) + room * sizeof(w->node[0])));
 	const struct kddm_object *obj;
 	bool serving = false;
@@ -708,7 +708,7 @@ void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, si
 		waiter_ask(k, w);
 }
 
-void kddm_told_applied(struct kddm *k, uint32_t from, uint64_t id)
+void kddm_on_applied_report(struct kddm *k, uint32_t from, uint64_t id)
 {
 	struct waiter **p = &k->waiters;
 
@@ -722,7 +722,7 @@ void kddm_told_applied(struct kddm *k, uint32_t from, uint64_t id)
 	}
 }
 
-void kddm_asked_applied(struct kddm *k, uint32_t from, uint64_t index, uint64_t id)
+void kddm_on_applied_request(struct kddm *k, uint32_t from, uint64_t index, uint64_t id)
 {
 	if (index <= k->fsm.index) {
 		k->env->tell_applied(k->env_arg, from, id);

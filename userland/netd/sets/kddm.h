@@ -111,11 +111,11 @@ ssize_t kddm_get(struct kddm_set *set, const void *key, size_t key_len, void *va
 		 uint64_t *version);
 /* Returns NULL if there is no such object. */
 const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_t key_len);
-const struct kddm_object *kddm_first(struct kddm_set *set);
-const struct kddm_object *kddm_next(struct kddm_set *set, const struct kddm_object *obj);
-size_t kddm_count(const struct kddm_set *set);
+const struct kddm_object *kddm_first_object(struct kddm_set *set);
+const struct kddm_object *kddm_next_object(struct kddm_set *set, const struct kddm_object *obj);
+size_t kddm_count_objects(const struct kddm_set *set);
 
-#define kddm_for_each(set, obj) for (obj = kddm_first(set); obj; obj = kddm_next(set, obj))
+#define kddm_for_each(set, obj) for (obj = kddm_first_object(set); obj; obj = kddm_next_object(set, obj))
 
 /*
  * Apply callbacks (a "linker"). They run after the change is in the local set; `remove` gets the old
@@ -131,7 +131,7 @@ struct kddm_linker {
 	void (*entry_done)(void *arg, uint64_t index);
 };
 /* `linker` must outlive the set. Existing objects are reported as inserts. */
-int kddm_link(struct kddm_set *set, const struct kddm_linker *linker, void *arg);
+int kddm_add_observer(struct kddm_set *set, const struct kddm_linker *linker, void *arg);
 
 /*
  * Writes. An atomic batch is applied completely or not at all; in other batches each operation is
@@ -167,8 +167,8 @@ void kddm_batch_free(struct kddm_batch *b); /* only for a batch that was not sub
 /* Add an operation; the data is copied. Returns 0, -E2BIG or -EINVAL. */
 int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
 	     size_t value_len, uint64_t expect);
-int kddm_grab(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
-	      size_t value_len, uint64_t expect, uint32_t owner);
+int kddm_grab_object(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+		     const void *value, size_t value_len, uint64_t expect, uint32_t owner);
 int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, uint64_t expect);
 /* Takes ownership of the batch. `done` may be NULL. */
 void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);

@@ -274,21 +274,21 @@ ssize_t kddm_get(struct kddm_set *set, const void *key, size_t key_len, void *va
 	return (ssize_t)obj->value_len;
 }
 
-const struct kddm_object *kddm_first(struct kddm_set *set)
+const struct kddm_object *kddm_first_object(struct kddm_set *set)
 {
 	struct kddm_entry *e = set->head->next[0];
 
 	return e ? e->obj : NULL;
 }
 
-const struct kddm_object *kddm_next(struct kddm_set *set, const struct kddm_object *obj)
+const struct kddm_object *kddm_next_object(struct kddm_set *set, const struct kddm_object *obj)
 {
 	struct kddm_entry *e = stored_of(obj)->entry->next[0];
 
 	return e ? e->obj : NULL;
 }
 
-size_t kddm_count(const struct kddm_set *set)
+size_t kddm_count_objects(const struct kddm_set *set)
 {
 	return set->count;
 }
@@ -298,7 +298,7 @@ const struct kddm_type *kddm_set_type(const struct kddm_set *set)
 	return set->type;
 }
 
-int kddm_link(struct kddm_set *set, const struct kddm_linker *linker, void *arg)
+int kddm_add_observer(struct kddm_set *set, const struct kddm_linker *linker, void *arg)
 {
 	struct kddm_link **p = &set->links, *link = must(calloc(1, sizeof(*link)));
 	const struct kddm_object *obj;

@@ -13,7 +13,7 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 {
 	if (key_len > strlen(PREVIOUS) &&
 	    !memcmp((const char *)key + key_len - strlen(PREVIOUS), PREVIOUS, strlen(PREVIOUS)))
-		return service_definition_valid(value, value_len);
+		return service_definition_is_valid(value, value_len);
 	return key_len && key_len < APP_NAME_MAX && value_len && !((const char *)value)[value_len - 1];
 }
 
@@ -24,7 +24,7 @@ const struct kddm_type kept_type = {
 	.valid = object_valid,
 };
 
-json_t *kept_get(const struct objects *sets, const char *key)
+json_t *kept_state_get(const struct objects *sets, const char *key)
 {
 	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
 
@@ -39,23 +39,24 @@ static int put(struct kddm_batch *b, const struct objects *sets, const char *key
 	return kddm_put(b, sets->kept, key, strlen(key), value, len, obj ? obj->version : KDDM_ABSENT);
 }
 
-int kept_put(struct kddm_batch *b, const struct objects *sets, const char *key, json_t *value)
+int kept_state_put(struct kddm_batch *b, const struct objects *sets, const char *key, json_t *value)
 {
 	_free_ char *text = json_dumps(value, JSON_COMPACT);
 
 	return text ? put(b, sets, key, text, strlen(text) + 1) : -ENOMEM;
 }
 
-int kept_set(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
-	     json_t *value)
+int kept_state_set_field(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
+			 json_t *value)
 {
-	json_auto_t *all = kept_get(sets, key);
+	json_auto_t *all = kept_state_get(sets, key);
 
 	json_object_set_new(all, field, value);
-	return kept_put(b, sets, key, all);
+	return kept_state_put(b, sets, key, all);
 }
 
-int kept_put_previous(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *service)
+int kept_put_previous_definition(struct kddm_batch *b, const struct objects *sets,
+				 const struct kddm_object *service)
 {
 	char key[KDDM_KEY_MAX];
 
@@ -63,7 +64,7 @@ int kept_put_previous(struct kddm_batch *b, const struct objects *sets, const st
 	return put(b, sets, key, service->value, service->value_len);
 }
 
-const struct kddm_object *kept_previous(const struct objects *sets, const char *service)
+const struct kddm_object *kept_previous_definition(const struct objects *sets, const char *service)
 {
 	char key[KDDM_KEY_MAX];
 
@@ -71,7 +72,7 @@ const struct kddm_object *kept_previous(const struct objects *sets, const char *
 	return kddm_find(sets->kept, key, strlen(key));
 }
 
-void kept_service(const struct kddm_object *obj, char name[APP_NAME_MAX])
+void kept_state_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
 	service_name(obj, name);
 	name[strcspn(name, "@")] = '\0';

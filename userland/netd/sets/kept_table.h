@@ -24,17 +24,18 @@
 extern const struct kddm_type kept_type;
 
 /* Returns a new object, which is empty if nothing is stored. */
-struct json_t *kept_get(const struct objects *sets, const char *key);
+struct json_t *kept_state_get(const struct objects *sets, const char *key);
 /* These add a write that is conditional on this node's version of the object. They return 0 or -errno. */
-int kept_put(struct kddm_batch *b, const struct objects *sets, const char *key, struct json_t *value);
+int kept_state_put(struct kddm_batch *b, const struct objects *sets, const char *key, struct json_t *value);
 /* Steals `value`. */
-int kept_set(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
-	     struct json_t *value);
-int kept_put_previous(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *service);
+int kept_state_set_field(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
+			 struct json_t *value);
+int kept_put_previous_definition(struct kddm_batch *b, const struct objects *sets,
+				 const struct kddm_object *service);
 
 /* Returns NULL if the definition has never changed. */
-const struct kddm_object *kept_previous(const struct objects *sets, const char *service);
+const struct kddm_object *kept_previous_definition(const struct objects *sets, const char *service);
 /* Copies the name of the object's service, which is "" for KEPT_ORDER. */
-void kept_service(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void kept_state_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 
 #endif

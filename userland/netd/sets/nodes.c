@@ -77,7 +77,7 @@ bool nodes_in_datapath(const struct node_info *info)
 	return info->state == NODE_UP && !(info->flags & NODE_WITNESS);
 }
 
-int nodes_name_valid(const char *name)
+int nodes_name_is_valid(const char *name)
 {
 	size_t len = strlen(name);
 
@@ -112,7 +112,7 @@ static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 	const struct node_info *same = nodes_by_raft_id(f->nodes, info->raft_id);
 	struct node_info new = *info;
 
-	if (!nodes_name_valid(info->name) || !info->raft_id)
+	if (!nodes_name_is_valid(info->name) || !info->raft_id)
 		return -EINVAL;
 	if (same && same != old) /* two nodes with one Raft ID would have their votes confused */
 		return -ENOTUNIQ;

@@ -51,6 +51,6 @@ const char *nodes_state_name(uint8_t state);
 /* Returns true if the node is part of the data path: it is up and not a witness. */
 bool nodes_in_datapath(const struct node_info *info);
 /* A valid name has at most 63 characters: a letter or digit, followed by letters, digits, '-', '.' or '_'. */
-int nodes_name_valid(const char *name);
+int nodes_name_is_valid(const char *name);
 
 #endif

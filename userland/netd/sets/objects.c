@@ -257,7 +257,7 @@ static const struct kddm_type flows_type = {
 	.valid = flow_valid,
 };
 
-void objects_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
+void objects_key_to_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
 	snprintf(name, APP_NAME_MAX, "%.*s", (int)obj->key_len, (const char *)obj->key);
 }
@@ -275,14 +275,14 @@ static bool read_named(struct kddm_set *set, const char *name, void *out, size_t
 	return o;
 }
 
-bool objects_app(const struct objects *sets, const char *app, struct app_value *out,
-		 const struct kddm_object **obj)
+bool objects_read_app(const struct objects *sets, const char *app, struct app_value *out,
+		      const struct kddm_object **obj)
 {
 	return read_named(sets->apps, app, out, sizeof(*out), obj);
 }
 
-bool objects_move(const struct objects *sets, const char *app, struct move_value *out,
-		  const struct kddm_object **obj)
+bool objects_read_move(const struct objects *sets, const char *app, struct move_value *out,
+		       const struct kddm_object **obj)
 {
 	return read_named(sets->moves, app, out, sizeof(*out), obj);
 }

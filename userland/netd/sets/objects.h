@@ -123,9 +123,9 @@ struct app_value {
 	uint32_t uid;
 	uint64_t since_ms;
 	char cmd[256];		  /* truncated command line, for display */
-	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home() */
+	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home_node() */
 	char health_why[128];	  /* why the last health check failed */
-	/* The on_death rule drops these two; constraints_settle() restores them. */
+	/* The on_death rule drops these two; constraints_sync_rules() restores them. */
 	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
 	struct app_rules rules;
 	uint8_t modes;	 /* see app_localhost.h */
@@ -204,12 +204,12 @@ struct objects {
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */
-void objects_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void objects_key_to_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 /* Look up an application or its migration. Return false if there is none. `out` and `obj` may be NULL. */
-bool objects_app(const struct objects *sets, const char *app, struct app_value *out,
-		 const struct kddm_object **obj);
-bool objects_move(const struct objects *sets, const char *app, struct move_value *out,
-		  const struct kddm_object **obj);
+bool objects_read_app(const struct objects *sets, const char *app, struct app_value *out,
+		      const struct kddm_object **obj);
+bool objects_read_move(const struct objects *sets, const char *app, struct move_value *out,
+		       const struct kddm_object **obj);
 
 /* Register these tables and their on_death rules. Call before kddm_start(). */
 int objects_register(struct kddm *k, struct objects *out);

@@ -52,7 +52,7 @@ const struct kddm_object *instance_find(const struct objects *sets, const char *
 	return kddm_find(sets->services, key, strlen(key));
 }
 
-bool service_definition_valid(const struct service_value *v, size_t len)
+bool service_definition_is_valid(const struct service_value *v, size_t len)
 {
 	return len > sizeof(*v) && v->text_at >= sizeof(*v) && v->text_at < len &&
 	       !((const char *)v)[len - 1] && v->goal >= SERVICE_RUN && v->goal <= SERVICE_DELETE &&
@@ -73,7 +73,7 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 
 	if (!name || name >= APP_NAME_MAX || key_len >= INSTANCE_KEY_SIZE || memchr(key, 0, key_len))
 		return false;
-	return name == key_len ? service_definition_valid(value, value_len)
+	return name == key_len ? service_definition_is_valid(value, value_len)
 			       : instance_valid(value, value_len);
 }
 
@@ -86,7 +86,7 @@ static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uin
 	object_read(obj, &v, sizeof(v));
 	app = *v.app ? kddm_find(kddm_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
 	if (!app)
-		instance_lose(&v, dead);
+		instance_mark_lost(&v, dead);
 	kddm_apply_put(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v), app ? app->owner : 0);
 }
 

@@ -87,7 +87,7 @@ struct instance_value {
 
 extern const struct kddm_type services_type;
 
-bool service_definition_valid(const struct service_value *v, size_t len);
+bool service_definition_is_valid(const struct service_value *v, size_t len);
 bool service_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service. It contains secrets. */
 struct json_t *service_definition(const struct kddm_object *obj);
@@ -103,7 +103,7 @@ const struct kddm_object *instance_find(const struct objects *sets, const char *
 bool service_of_volume(const struct objects *sets, const char *volume, char name[APP_NAME_MAX]);
 
 /* Records that the instance was lost with `node`. */
-static inline void instance_lose(struct instance_value *v, uint32_t node)
+static inline void instance_mark_lost(struct instance_value *v, uint32_t node)
 {
 	if (v->state == INSTANCE_RUNNING) {
 		v->last = (struct instance_exit){.node = (uint16_t)node, .kind = END_NODE};

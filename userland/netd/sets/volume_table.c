@@ -41,7 +41,7 @@ uint32_t volume_user_node(const struct objects *sets, const struct volume_value 
 {
 	struct app_value app;
 
-	return objects_app(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node : 0;
+	return objects_read_app(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node : 0;
 }
 
 const struct kddm_object *volume_of_app(const struct objects *sets, const char *app)
@@ -50,7 +50,7 @@ const struct kddm_object *volume_of_app(const struct objects *sets, const char *
 
 	kddm_for_each(sets->volumes, obj)
 	{
-		if (!strcmp(volume_of(obj)->app, app) && volume_user_node(sets, volume_of(obj)))
+		if (!strcmp(volume_value_of(obj)->app, app) && volume_user_node(sets, volume_value_of(obj)))
 			break;
 	}
 	return obj;

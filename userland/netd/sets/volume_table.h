@@ -92,7 +92,7 @@ uint32_t volume_user_node(const struct objects *sets, const struct volume_value 
 int volume_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
 	       const struct volume_value *v);
 
-static inline const struct volume_value *volume_of(const struct kddm_object *obj)
+static inline const struct volume_value *volume_value_of(const struct kddm_object *obj)
 {
 	return obj ? (const struct volume_value *)obj->value : NULL;
 }

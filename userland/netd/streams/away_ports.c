@@ -27,7 +27,7 @@ static struct away_ports written;
 static bool is_away(struct netd *n, const struct app_value *v, uint32_t self)
 {
 	return (v->node != self || v->state == APP_MOVING) &&
-	       strcmp(app_home(n, v), member_self_name(n->member)) == 0;
+	       strcmp(app_home_node(n, v), member_own_name(n->member)) == 0;
 }
 
 static bool any_is_away(struct netd *n, uint32_t self)
@@ -47,8 +47,8 @@ static bool any_is_away(struct netd *n, uint32_t self)
 /* Return false if there are no such ports. */
 static bool collect(struct netd *n, struct away_ports *ports)
 {
-	/* member_self() is not yet valid right after startup */
-	uint32_t self = member_find(n->member, member_self_name(n->member));
+	/* member_own_number() is not yet valid right after startup */
+	uint32_t self = member_find_node(n->member, member_own_name(n->member));
 	const struct kddm_object *obj;
 	struct port_value v;
 	struct app_value app;
@@ -61,7 +61,7 @@ static bool collect(struct netd *n, struct away_ports *ports)
 		const struct port_key *k = obj->key;
 
 		object_read(obj, &v, sizeof(v));
-		if (v.flags & PORT_SOURCE || !*v.app || !objects_app(&n->sets, v.app, &app, NULL) ||
+		if (v.flags & PORT_SOURCE || !*v.app || !objects_read_app(&n->sets, v.app, &app, NULL) ||
 		    !is_away(n, &app, self))
 			continue;
 		(k->proto == IPPROTO_UDP ? ports->udp : ports->tcp)[k->port / 8] |=
@@ -137,5 +137,5 @@ static const struct kddm_linker linker = {
 
 int away_ports_start(struct netd *n)
 {
-	return kddm_link(n->sets.apps, &linker, n) ?: kddm_link(n->sets.ports, &linker, n);
+	return kddm_add_observer(n->sets.apps, &linker, n) ?: kddm_add_observer(n->sets.ports, &linker, n);
 }

@@ -109,8 +109,8 @@ static const char *node_of(struct netd *n, json_t *end)
 {
 	struct app_value v;
 
-	if (*field_text(end, "app") && objects_app(&n->sets, field_text(end, "app"), &v, NULL))
-		return member_name(n->member, v.node);
+	if (*field_text(end, "app") && objects_read_app(&n->sets, field_text(end, "app"), &v, NULL))
+		return member_node_name(n->member, v.node);
 	return field_text(end, "node");
 }
 
@@ -159,7 +159,7 @@ static json_t *show(struct netd *n, json_t *entry)
 		      field_int(app, "sent"), "received", field_int(peer, "sent"), "state",
 		      field_text(entry, "state"), "way", way_of(entry));
 	json_object_set_new(o, "via", json_string(third_node(n, entry)));
-	ctl_time_set(o, "since", (uint64_t)field_int(entry, "since") * 1000);
+	ctl_set_time_field(o, "since", (uint64_t)field_int(entry, "since") * 1000);
 	return o;
 }
 
@@ -253,7 +253,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 			json_array_append_new(q->silent, json_pack("{ss sO}", "node", node, "error", error));
 		add(q, node, json_object_get(answer, "streams"));
 		if (json_object_get(answer, "list"))
-			ask(q, member_find(q->netd->member, node), answer);
+			ask(q, member_find_node(q->netd->member, node), answer);
 	}
 	question_unref(q);
 }
@@ -272,7 +272,7 @@ static bool begin(const struct question *model, uint32_t node)
 	return true;
 }
 
-void held_list(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
+void relayed_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
 {
 	if (!n->datapath || !begin(&(struct question){n, done, arg}, node))
 		done(arg, NULL);
@@ -290,18 +290,18 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 static void on_listed(void *ctl, json_t *list)
 {
 	if (list)
-		ctl_ok(ctl, list);
+		ctl_reply_ok(ctl, list);
 	else
 		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
 }
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 {
-	held_list(arg, 0, on_listed, ctl);
+	relayed_list_connections(arg, 0, on_listed, ctl);
 }
 
-int held_cmd_start(struct netd *n)
+int relayed_commands_start(struct netd *n)
 {
 	ctl_register(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
-	return peer_handle(n->peers, HELD_OPEN_REQUEST, peer_open, n);
+	return peer_register_handler(n->peers, HELD_OPEN_REQUEST, peer_open, n);
 }

@@ -56,7 +56,7 @@ static const struct reason nobody = {
 
 static const struct reason *explain_route(const struct question *q, struct homes_route *way)
 {
-	*way = (struct homes_route){.node = member_find(q->netd->member, q->node)};
+	*way = (struct homes_route){.node = member_find_node(q->netd->member, q->node)};
 	if (q->mode == STREAMS_STAY)
 		return &stays;
 	if (q->served)
@@ -70,9 +70,9 @@ static const struct reason *explain_route(const struct question *q, struct homes
 
 static void answer_with(const struct question *q, const struct reason *why, const char *node, const char *app)
 {
-	ctl_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node, "home",
-				     q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp", "node", node,
-				     "app", app, "reason", why->name, "text", why->text));
+	ctl_reply_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node,
+					   "home", q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp",
+					   "node", node, "app", app, "reason", why->name, "text", why->text));
 }
 
 static void answer(const struct question *q)
@@ -80,7 +80,7 @@ static void answer(const struct question *q)
 	struct homes_route way;
 	const struct reason *why = explain_route(q, &way);
 
-	answer_with(q, why, way.node ? member_name(q->netd->member, way.node) : "", way.app);
+	answer_with(q, why, way.node ? member_node_name(q->netd->member, way.node) : "", way.app);
 }
 
 static json_t *for_port(const struct question *q, json_t *by_name)
@@ -110,7 +110,7 @@ static void on_open_reply(void *arg, int status, json_t *reply)
 	if (!q->netd->member)
 		ctl_fail(q->request, CTL_FAILED, NULL, "netd is shutting down");
 	else if (server && explain_route(q, &way) != &moves &&
-		 way.node != member_find(q->netd->member, field_text(server, "node")))
+		 way.node != member_find_node(q->netd->member, field_text(server, "node")))
 		answer_with(q, &connected, field_text(server, "node"), field_text(server, "app"));
 	else
 		answer(q);
@@ -122,12 +122,12 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	struct member *m = q->netd->member;
 
 	q->served = for_port(q, json_object_get(reply, "names"));
-	if (!served_relays(reply))
+	if (!served_node_relays_connections(reply))
 		q->mode = STREAMS_STAY;
 	if (status < 0 || !m)
 		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
 	else if (q->is_app && !q->udp && q->mode == STREAMS_AUTO)
-		ask(take_ptr(q), member_self(m), HELD_OPEN_REQUEST, on_open_reply);
+		ask(take_ptr(q), member_own_number(m), HELD_OPEN_REQUEST, on_open_reply);
 	else
 		answer(q);
 }
@@ -139,7 +139,7 @@ static void ask_node(const struct question *q)
 
 	if (copy) {
 		*copy = *q;
-		ask(copy, member_find(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
+		ask(copy, member_find_node(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
 	} else {
 		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
 	}
@@ -153,21 +153,21 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	struct question q = {n, r, .port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad),
 			     .udp = ctl_arg_bool(args, "udp", &bad)};
 	struct app_value v = {0};
-	bool is_app = objects_app(&n->sets, from, &v, NULL);
+	bool is_app = objects_read_app(&n->sets, from, &v, NULL);
 
 	if (bad || !q.port) {
 		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]",
 			 "missing or invalid port");
 		return;
 	}
-	if (!is_app && !member_find(n->member, from)) {
+	if (!is_app && !member_find_node(n->member, from)) {
 		ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
 			 "%s: no such application or node", from);
 		return;
 	}
 	snprintf(q.from, sizeof(q.from), "%s", from);
-	snprintf(q.home, sizeof(q.home), "%s", is_app ? app_home(n, &v) : from);
-	snprintf(q.node, sizeof(q.node), "%s", is_app ? member_name(n->member, v.node) : from);
+	snprintf(q.home, sizeof(q.home), "%s", is_app ? app_home_node(n, &v) : from);
+	snprintf(q.node, sizeof(q.node), "%s", is_app ? member_node_name(n->member, v.node) : from);
 	q.is_app = is_app;
 	q.mode = app_localhost_mode(n, &v);
 	if (q.mode == STREAMS_AUTO)

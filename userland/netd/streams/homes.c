@@ -43,8 +43,8 @@ static bool claimed_from_home(struct netd *n, const char *home, const struct por
 	if (!port)
 		return false;
 	object_read(port, &v, sizeof(v));
-	if (v.flags & PORT_SOURCE || !*v.app || !objects_app(&n->sets, v.app, &app, NULL) ||
-	    strcmp(app_home(n, &app), home))
+	if (v.flags & PORT_SOURCE || !*v.app || !objects_read_app(&n->sets, v.app, &app, NULL) ||
+	    strcmp(app_home_node(n, &app), home))
 		return false;
 	*out = (struct place){app.node, app.state == APP_MOVING || v.state == PORT_HOLD};
 	memcpy(out->app, v.app, sizeof(out->app));
@@ -70,7 +70,7 @@ static struct place find_listener(struct netd *n, const char *home, uint8_t prot
 		if (claimed_from_home(n, home, &k, &p))
 			return p;
 		/* a backend of a load-balanced port, named after its first node */
-		k.node = (uint16_t)member_find(n->member, home);
+		k.node = (uint16_t)member_find_node(n->member, home);
 		if (k.node && claimed_from_home(n, home, &k, &p))
 			return p;
 	}
@@ -93,19 +93,19 @@ static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node
 	if (!obj)
 		return false;
 	object_read(obj, &v, sizeof(v));
-	return *v.app && objects_app(&n->sets, v.app, &app, NULL) && strcmp(app_home(n, &app), home) &&
-	       app_localhost_mode(n, &app) == STREAMS_FOLLOW;
+	return *v.app && objects_read_app(&n->sets, v.app, &app, NULL) &&
+	       strcmp(app_home_node(n, &app), home) && app_localhost_mode(n, &app) == STREAMS_FOLLOW;
 }
 
 struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
 	/* 0 for a group name or a removed node */
-	uint32_t node = n->member ? member_find(n->member, home) : 0;
+	uint32_t node = n->member ? member_find_node(n->member, home) : 0;
 	struct place p = n->member ? find_listener(n, home, proto, port) : (struct place){0};
 	struct homes_route way = {.moves = p.moves, .node = p.node};
 
 	memcpy(way.app, p.app, sizeof(way.app));
-	if (!way.node && node && member_alive(n->member, node) &&
+	if (!way.node && node && member_node_is_alive(n->member, node) &&
 	    !has_foreign_listener(n, home, node, proto, port))
 		way.node = node;
 	return way;
@@ -113,7 +113,7 @@ struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, 
 
 static void answer(struct ctl_request *r, const char *state, const char *node)
 {
-	ctl_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
+	ctl_reply_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
 }
 
 /*
@@ -125,7 +125,7 @@ static bool is_early(const struct netd *n)
 	static uint64_t since;
 
 	since = since ?: uv_now(n->loop);
-	return !apps_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
+	return !apps_are_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
 }
 
 /* Before its freeze, a migrating application still serves new clients on the source node. */
@@ -133,7 +133,7 @@ static bool is_precopying(struct netd *n, const char *app)
 {
 	struct move_value m;
 
-	return objects_move(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED && !m.still_ms;
+	return objects_read_move(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED && !m.still_ms;
 }
 
 /* A `stream-port` request whose answer depends on another node. */
@@ -159,7 +159,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	} else if (q->near) {
 		answer_node(n, q->request,
 			    json_object_get(json_object_get(reply, "names"), q->name) ? q->near : q->node);
-	} else if (served_relays(reply)) {
+	} else if (served_node_relays_connections(reply)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
 	} else {
@@ -186,11 +186,11 @@ static void ask_node(const struct query *q, const char *home)
 /* The mode auto must coexist with nodes that relay nothing. Their clients are refused instead of waiting. */
 static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
 {
-	if (localhost_mode(n) == STREAMS_AUTO && node != member_self(n->member) &&
+	if (localhost_mode(n) == STREAMS_AUTO && node != member_own_number(n->member) &&
 	    uv_now(n->loop) >= relays_until_ms[node])
 		ask_node(&(struct query){n, r, node}, NULL);
 	else
-		answer(r, "there", member_name(n->member, node));
+		answer(r, "there", member_node_name(n->member, node));
 }
 
 /*
@@ -205,7 +205,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 		   *near = ctl_arg_string(args, "near", "", &bad);
 	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
-	struct query q = {n, r, .near = n->member ? member_find(n->member, near) : 0};
+	struct query q = {n, r, .near = n->member ? member_find_node(n->member, near) : 0};
 	struct homes_route way;
 
 	if (bad || !port) {
@@ -215,7 +215,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	way = homes_route(n, home, proto, port);
 	q.node = way.node;
 	snprintf(q.name, sizeof(q.name), SERVED_PORT, port, "");
-	if (q.near && (q.near == way.node || !member_alive(n->member, q.near)))
+	if (q.near && (q.near == way.node || !member_node_is_alive(n->member, q.near)))
 		q.near = 0;
 	if ((way.moves && !is_precopying(n, way.app)) || is_early(n))
 		answer(r, "later", NULL);
@@ -223,7 +223,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 		ask_node(&q, home);
 	else if (q.near)
 		answer_node(n, r, q.near);
-	else if (!way.node || (!*way.app && way.node == member_self(n->member)))
+	else if (!way.node || (!*way.app && way.node == member_own_number(n->member)))
 		answer(r, "ended", NULL); /* ssi-streams has already checked this node */
 	else
 		answer_node(n, r, way.node);
@@ -237,8 +237,9 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
  */
 bool homes_away(struct netd *n)
 {
-	const char *name = member_self_name(n->member);
-	uint32_t self = member_find(n->member, name); /* member_self() is not yet valid right after startup */
+	const char *name = member_own_name(n->member);
+	uint32_t self = member_find_node(n->member,
+					 name); /* member_own_number() is not yet valid right after startup */
 	const struct kddm_object *obj;
 	struct app_value v;
 
@@ -247,7 +248,7 @@ bool homes_away(struct netd *n)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if ((strcmp(app_home(n, &v), name) == 0) != (v.node == self))
+		if ((strcmp(app_home_node(n, &v), name) == 0) != (v.node == self))
 			return true;
 	}
 	return false;
@@ -294,7 +295,7 @@ static void apps_changed(void *arg, uint64_t index)
 	if (away)
 		streams_wake(n);
 	else /* no effect unless ssi-streams is running */
-		streams_tell_here(member_self_name(n->member), mode, false);
+		streams_tell_here(member_own_name(n->member), mode, false);
 	reported_away = away;
 	reported_mode = mode;
 }
@@ -311,5 +312,5 @@ int homes_start(struct netd *n)
 {
 	ctl_register(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
 	home_explain_start(n);
-	return kddm_link(n->sets.apps, &app_linker, n) ?: away_ports_start(n);
+	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: away_ports_start(n);
 }

@@ -46,7 +46,7 @@ static void poll_streams(void *arg)
 	bool ready = w->netd->member && has_answered(w);
 
 	if (!ready && uv_now(w->netd->loop) < w->until_ms) {
-		later_call(w->netd->loop, POLL_MS, poll_streams, w);
+		deferred_call_schedule(w->netd->loop, POLL_MS, poll_streams, w);
 		return;
 	}
 	peer_call_answer(w->call,
@@ -67,10 +67,10 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	}
 	*w = (struct wait){.netd = n, .call = call, .until_ms = uv_now(n->loop) + READY_MS / 2, .fd = -1};
 	streams_wake(n);
-	later_call(n->loop, 0, poll_streams, w);
+	deferred_call_schedule(n->loop, 0, poll_streams, w);
 }
 
-int ready_start(struct netd *n)
+int streams_readiness_start(struct netd *n)
 {
-	return peer_handle(n->peers, READY_REQUEST, peer_ready, n);
+	return peer_register_handler(n->peers, READY_REQUEST, peer_ready, n);
 }

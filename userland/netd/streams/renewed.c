@@ -30,7 +30,7 @@ static unsigned int oldest_valid_key(struct netd *n)
 	unsigned int generation = 0;
 	char entry[256];
 
-	if (!member_conf(n->member, "cluster_key", entry, sizeof(entry)) ||
+	if (!member_get_setting(n->member, "cluster_key", entry, sizeof(entry)) ||
 	    sscanf(entry, "%u %*s %*s %llu", &generation, &until) != 2)
 		return 0;
 	return (unsigned long long)time(NULL) * 1000 < until + SPREAD_MS ? generation - 1 : generation;
@@ -67,7 +67,7 @@ static void send_revocations(void *arg)
 	struct netd *n = arg;
 	uint32_t mark;
 
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		return;
 	mark = revocation_hash(n);
 	if (mark != sent_hash && streams_tell_kept_out(mark) == 0)

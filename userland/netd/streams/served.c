@@ -113,10 +113,10 @@ static void remove_guests(struct netd *n, const char *home, struct listing *l)
 	kddm_for_each(n->sets.apps, obj)
 	{
 		object_read(obj, &v, sizeof(v));
-		if (v.node != member_self(n->member) || strcmp(app_home(n, &v), home) ||
+		if (v.node != member_own_number(n->member) || strcmp(app_home_node(n, &v), home) ||
 		    !json_object_size(l->by_inode))
 			continue;
-		objects_name(obj, app);
+		objects_key_to_name(obj, app);
 		app_cgroup_path(app, cgroup);
 		sockdiag_holders(cgroup, remove_socket, l);
 	}
@@ -131,9 +131,9 @@ static void add_names(struct netd *n, const char *home, const char *target, json
 	source_range(&l.ephemeral_low, &l.ephemeral_high);
 	add_sockets(&l);
 	remove_kept(&l);
-	if (strcmp(home, member_self_name(n->member)))
+	if (strcmp(home, member_own_name(n->member)))
 		remove_guests(n, home, &l);
-	if (target && strcmp(target, member_self_name(n->member)))
+	if (target && strcmp(target, member_own_name(n->member)))
 		remove_guests(n, target, &l);
 	json_object_foreach(l.by_inode, inode, entry)
 	{
@@ -156,14 +156,14 @@ static void peer_localhost(void *arg, uint32_t from, json_t *request, struct pee
 	peer_call_answer(call, answer);
 }
 
-bool served_relays(json_t *answer)
+bool served_node_relays_connections(json_t *answer)
 {
 	int mode = streams_mode_named(field_string(answer, "mode"));
 
 	return mode >= 0 && mode != STREAMS_STAY;
 }
 
-int served_start(struct netd *n)
+int served_sockets_start(struct netd *n)
 {
-	return peer_handle(n->peers, SERVED_REQUEST, peer_localhost, n);
+	return peer_register_handler(n->peers, SERVED_REQUEST, peer_localhost, n);
 }

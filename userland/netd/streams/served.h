@@ -22,8 +22,8 @@ struct netd;
 #define SERVED_MS      5000
 #define SERVED_PORT    "localhost:%u%s" /* the second argument is "" or "/udp" */
 
-int served_start(struct netd *n);
+int served_sockets_start(struct netd *n);
 /* Does the node that gave this answer relay connections? */
-bool served_relays(json_t *answer);
+bool served_node_relays_connections(json_t *answer);
 
 #endif

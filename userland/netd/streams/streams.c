@@ -55,13 +55,13 @@ static void process_exited(void *arg, const struct spawn_result *result)
 	if (!last || now - last > MIN_RESTART_INTERVAL_MS)
 		streams_wake(n);
 	else
-		later_call(n->loop, RESTART_DELAY_MS, wake_later, n);
+		deferred_call_schedule(n->loop, RESTART_DELAY_MS, wake_later, n);
 	last = now;
 }
 
 int streams_notify(struct netd *n)
 {
-	return streams_here_begin(member_self_name(n->member), localhost_mode(n), homes_away(n));
+	return streams_here_begin(member_own_name(n->member), localhost_mode(n), homes_away(n));
 }
 
 /*
@@ -70,7 +70,7 @@ int streams_notify(struct netd *n)
  */
 void streams_wake(struct netd *n)
 {
-	char *argv[] = {"ssi-streams", (char *)member_self_name(n->member),
+	char *argv[] = {"ssi-streams", (char *)member_own_name(n->member),
 			(char *)streams_mode_names[localhost_mode(n)], homes_away(n) ? "away" : NULL, NULL};
 	_close_ int reply = streams_notify(n);
 	int err;
@@ -130,11 +130,11 @@ static void report_replayed(uv_timer_t *t)
 	struct netd *n = t->data;
 	struct app_value v;
 
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		return;
 	uv_timer_stop(t);
 	for (int i = 0; i < ENDED; i++) {
-		if (ended[i].replayed && !objects_app(&n->sets, ended[i].app, &v, NULL))
+		if (ended[i].replayed && !objects_read_app(&n->sets, ended[i].app, &v, NULL))
 			streams_tell(STREAMS_ENDED, ended[i].app, "", -1);
 		ended[i].replayed = false;
 	}
@@ -150,7 +150,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	char app[APP_NAME_MAX];
 	unsigned int i = 0;
 
-	objects_name(old, app);
+	objects_key_to_name(old, app);
 	while (i < ENDED && strcmp(ended[i].app, app))
 		i++;
 	if (i == ENDED) {
@@ -159,7 +159,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	}
 	memcpy(ended[i].app, app, sizeof(app));
 	ended[i].node = old->owner;
-	ended[i].replayed = !apps_settled(arg);
+	ended[i].replayed = !apps_are_settled(arg);
 	if (ended[i].replayed)
 		uv_timer_start(&replay_timer, report_replayed, REPLAY_POLL_MS, REPLAY_POLL_MS);
 	else
@@ -180,7 +180,7 @@ struct opening {
 
 static void answer(struct ctl_request *r, const char *state, const char *node)
 {
-	ctl_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
+	ctl_reply_ok(r, json_pack("[{ss ss*}]", "state", state, "node", node));
 }
 
 static void on_stream_opened(void *arg, int status, int fd)
@@ -191,7 +191,7 @@ static void on_stream_opened(void *arg, int status, int fd)
 	if (status == 0)
 		ctl_send_fd(o->request, stream);
 	answer(o->request, status == 0 ? "stream" : "later",
-	       status == 0 && o->netd->member ? member_name(o->netd->member, o->node) : NULL);
+	       status == 0 && o->netd->member ? member_node_name(o->netd->member, o->node) : NULL);
 	free(o);
 }
 
@@ -216,7 +216,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 
 	if (status < 0 || !o->netd->member)
 		answer(o->request, "later", NULL);
-	else if (o->is_call ? served_relays(reply) : json_object_get(reply, "mode") != NULL)
+	else if (o->is_call ? served_node_relays_connections(reply) : json_object_get(reply, "mode") != NULL)
 		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
 	else
 		answer(o->request, "ended", NULL);
@@ -255,20 +255,20 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
-	uint32_t heard = member_find(n->member, ctl_arg_string(args, "last", "", &bad)),
+	uint32_t heard = member_find_node(n->member, ctl_arg_string(args, "last", "", &bad)),
 		 last = ended_on(app) ?: heard;
 	struct app_value v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
-	else if (!apps_settled(n))
+	else if (!apps_are_settled(n))
 		answer(r, "later", NULL);
-	else if (objects_app(&n->sets, app, &v, NULL) &&
-		 (v.state != APP_RUNNING || v.node == member_self(n->member)))
+	else if (objects_read_app(&n->sets, app, &v, NULL) &&
+		 (v.state != APP_RUNNING || v.node == member_own_number(n->member)))
 		answer(r, "later", NULL);
-	else if (objects_app(&n->sets, app, &v, NULL))
+	else if (objects_read_app(&n->sets, app, &v, NULL))
 		open_carrier(n, r, app, v.node);
-	else if (last && last != member_self(n->member) && member_alive(n->member, last))
+	else if (last && last != member_own_number(n->member) && member_node_is_alive(n->member, last))
 		open_carrier(n, r, app, last);
 	else
 		answer(r, "ended", NULL);
@@ -282,13 +282,13 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad),
 		   *home = ctl_arg_string(args, "home", "", &bad);
-	uint32_t number = member_find(n->member, home);
+	uint32_t number = member_find_node(n->member, home);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX || !*home)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name or home node");
-	else if (!apps_settled(n) || number == member_self(n->member))
+	else if (!apps_are_settled(n) || number == member_own_number(n->member))
 		answer(r, "later", NULL);
-	else if (!number || !member_alive(n->member, number))
+	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
 		open_connections(n, r, number,
@@ -302,8 +302,8 @@ static bool is_elsewhere(struct netd *n, const char *app)
 {
 	struct app_value v;
 
-	return objects_app(&n->sets, app, &v, NULL) &&
-	       (v.node != member_self(n->member) || v.state != APP_RUNNING);
+	return objects_read_app(&n->sets, app, &v, NULL) &&
+	       (v.node != member_own_number(n->member) || v.state != APP_RUNNING);
 }
 
 /*
@@ -312,7 +312,7 @@ static bool is_elsewhere(struct netd *n, const char *app)
  */
 static bool is_known(struct netd *n, uint32_t node)
 {
-	return apps_settled(n) && member_find(n->member, member_name(n->member, node)) == node;
+	return apps_are_settled(n) && member_find_node(n->member, member_node_name(n->member, node)) == node;
 }
 
 static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
@@ -323,8 +323,8 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 	bool calls = field_true(hello, "calls");
 
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
-	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_name(n->member, from), stream) <
-		    0)
+	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_node_name(n->member, from),
+			 stream) < 0)
 		wake_for_others(n); /* ssi-streams was not running; the peer retries */
 }
 
@@ -352,14 +352,14 @@ static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", "", &bad),
 		   *home = ctl_arg_string(args, "home", "", &bad);
-	uint32_t number = member_find(n->member, node);
+	uint32_t number = member_find_node(n->member, node);
 	json_t *question;
 
 	if (bad || !*home) {
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid home ID");
-	} else if (!*node || !apps_settled(n)) {
+	} else if (!*node || !apps_are_settled(n)) {
 		home_answer(r, false);
-	} else if (!number || !member_alive(n->member, number)) {
+	} else if (!number || !member_node_is_alive(n->member, number)) {
 		home_answer(r, true);
 	} else {
 		question = json_pack("{ss}", "home", home);
@@ -401,14 +401,14 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
-	else if (!apps_settled(n))
+	else if (!apps_are_settled(n))
 		answer(r, "later", NULL);
-	else if (!objects_app(&n->sets, app, &v, NULL))
-		answer(r, last == member_self(n->member) ? "ended" : "elsewhere", NULL);
-	else if (v.state != APP_RUNNING || v.node == member_self(n->member))
+	else if (!objects_read_app(&n->sets, app, &v, NULL))
+		answer(r, last == member_own_number(n->member) ? "ended" : "elsewhere", NULL);
+	else if (v.state != APP_RUNNING || v.node == member_own_number(n->member))
 		answer(r, "later", NULL);
 	else
-		answer(r, "elsewhere", member_name(n->member, v.node));
+		answer(r, "elsewhere", member_node_name(n->member, v.node));
 }
 
 /* ---- loopback packet links between nodes ---- */
@@ -422,13 +422,13 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", "", &bad);
-	uint32_t number = member_find(n->member, node);
+	uint32_t number = member_find_node(n->member, node);
 
 	if (bad || !*node)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid node name");
-	else if (!apps_settled(n) || number == member_self(n->member))
+	else if (!apps_are_settled(n) || number == member_own_number(n->member))
 		answer(r, "later", NULL);
-	else if (!number || !member_alive(n->member, number))
+	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
 		open_stream(n, r, number, "loopback", json_pack("{sb}", "handed", true));
@@ -443,13 +443,13 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 
-	if (is_known(n, from) && streams_tell_node(member_name(n->member, from), stream) < 0)
+	if (is_known(n, from) && streams_tell_node(member_node_name(n->member, from), stream) < 0)
 		wake_for_others(n);
 }
 
 int streams_start(struct netd *n)
 {
-	int err = peer_handle(n->peers, "stream-home", peer_home, n);
+	int err = peer_register_handler(n->peers, "stream-home", peer_home, n);
 
 	uv_timer_init(n->loop, &replay_timer);
 	uv_unref((uv_handle_t *)&replay_timer);
@@ -460,9 +460,9 @@ int streams_start(struct netd *n)
 	ctl_register(n->ctl, "stream-node", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_node, n);
 	ctl_register(n->ctl, "stream-home", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_home, n);
 	ctl_register(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
-	err = err ?: kddm_link(n->sets.apps, &app_linker, n);
+	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: peer_accept(n->peers, "connections", peer_connections, n);
-	err = err ?: homes_start(n) ?: served_start(n) ?: ready_start(n);
+	err = err ?: homes_start(n) ?: served_sockets_start(n) ?: streams_readiness_start(n);
 	err = err ?: adopted_start(n);
 	renewed_start(n);
 	return err ?: peer_accept(n->peers, "loopback", peer_loopback, n);

@@ -28,30 +28,30 @@ static const char *option_part(struct netd *n, const char *app, size_t index)
 		json_array_get(json_object_get(json_object_get(hello, "settings"), "volume"), index));
 }
 
-const char *volumes_name(struct netd *n, const char *app)
+const char *volumes_name_of_app(struct netd *n, const char *app)
 {
 	return option_part(n, app, 0);
 }
 
-const char *volumes_place(struct netd *n, const char *app)
+const char *volumes_mount_point_of_app(struct netd *n, const char *app)
 {
 	return option_part(n, app, 1);
 }
 
-bool volume_app_runs(struct netd *n, const char *app)
+bool volume_app_is_running(struct netd *n, const char *app)
 {
 	const enum supervisor_state state =
 		supervisor_state(supervisors_find(apps_supervisors(n->apps), app));
 
-	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_PAUSED;
+	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER;
 }
 
 bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t node)
 {
-	const struct volume_copy *copy = volume_copy_on(v, node);
+	const struct volume_copy *copy = volume_copy_on_node(v, node);
 
-	return copy && volume_copy_usable(n, copy) && !volume_is_doubtful(n, v) &&
-	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_usable(n, &v->owner));
+	return copy && volume_copy_is_usable(n, copy) && !volume_is_doubtful(n, v) &&
+	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_is_usable(n, &v->owner));
 }
 
 /* ---- reasons to give up ---- */
@@ -63,10 +63,10 @@ static json_t *start_refusal(const struct waiter *w, const char *name, const str
 
 	if (volume_user_node(&n->sets, v) && strcmp(v->app, w->app) != 0)
 		return answer_error("stop that application first", "volume %s is in use by %s", name, v->app);
-	if (volumes_can_start(n, v, member_self(n->member)))
+	if (volumes_can_start(n, v, member_own_number(n->member)))
 		return NULL;
 	snprintf(remedy, sizeof(remedy), "start it with --node %s, or as a service",
-		 member_name(n->member, v->owner.node));
+		 member_node_name(n->member, v->owner.node));
 	return answer_error(volumes_can_start(n, v, v->owner.node) ? remedy : SEE_VOLUMES,
 			    "this node has no current copy of volume %s", name);
 }
@@ -82,16 +82,16 @@ static bool cannot_split(const struct volume_value *v)
 
 static json_t *migration_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
 {
-	const uint32_t self = member_self(w->netd->member);
+	const uint32_t self = member_own_number(w->netd->member);
 	const struct volume_copy *target;
 	struct move_value m;
 
 	if (!volume_move(w->netd, v, &m) || m.step == MOVE_ABORTED)
 		return answer_error(NULL, "the migration has ended");
-	target = volume_copy_on(v, m.dst);
+	target = volume_copy_on_node(v, m.dst);
 	if (target && target->report.failed)
 		return answer_error(SEE_VOLUMES, "volume %s on %s: %s", name,
-				    member_name(w->netd->member, m.dst), target->report.error);
+				    member_node_name(w->netd->member, m.dst), target->report.error);
 	if (w->need == VOLUME_TO_LEAVE && *v->owner.report.error)
 		return answer_error(SEE_VOLUMES, "volume %s: %s", name, v->owner.report.error);
 	if (v->owner.node != self &&
@@ -111,7 +111,7 @@ static void on_claimed(void *arg, const struct kddm_result *result)
 /* The previous application may have left errors in the file system since the watcher's last check. */
 static void claim(struct waiter *w, const struct kddm_object *obj, const struct app_value *app)
 {
-	struct volume_value v = *volume_of(obj);
+	struct volume_value v = *volume_value_of(obj);
 	struct volume_facts f;
 	struct volume_local *l = volume_local(&v, &f);
 
@@ -123,7 +123,7 @@ static void claim(struct waiter *w, const struct kddm_object *obj, const struct 
 		v.next = (struct volume_copy){0};
 	v.yields = false;
 	w->claims = true;
-	volume_submit(w->netd, obj, &v, on_claimed, w);
+	volume_submit_change(w->netd, obj, &v, on_claimed, w);
 }
 
 static bool set_link(const char *target, struct volume_path link)
@@ -183,8 +183,8 @@ static const char *awaited_name(const struct waiter *w)
 	char standby[APP_NAME_MAX + 1];
 
 	snprintf(standby, sizeof(standby), "%s@", w->app);
-	return volumes_name(w->netd, w->app)
-		       ?: w->need == VOLUME_TO_START ? volumes_name(w->netd, standby)
+	return volumes_name_of_app(w->netd, w->app)
+		       ?: w->need == VOLUME_TO_START ? volumes_name_of_app(w->netd, standby)
 						     : NULL;
 }
 
@@ -194,11 +194,11 @@ static bool is_over(struct waiter *w, json_t **error)
 	struct netd *n = w->netd;
 	const char *name = awaited_name(w);
 	const struct kddm_object *obj = volume_find(&n->sets, name);
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 	struct app_value app;
 
-	if (!name || !objects_app(&n->sets, w->app, &app, NULL) ||
-	    (w->need == VOLUME_TO_START && app.node != member_self(n->member)))
+	if (!name || !objects_read_app(&n->sets, w->app, &app, NULL) ||
+	    (w->need == VOLUME_TO_START && app.node != member_own_number(n->member)))
 		*error = answer_error(NULL, "the application has ended");
 	else if (!v || v->phase == VOLUME_DELETING)
 		*error = answer_error("create it with `netctl volume create`", "there is no volume %s", name);
@@ -229,13 +229,15 @@ void volume_waiters_check(struct netd *n)
 	}
 }
 
-bool volumes_await(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done, void *arg)
+bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done,
+			 void *arg)
 {
 	struct waiter w = {.next = waiters, .netd = n, .need = need, .done = done, .arg = arg};
-	const struct volume_value *v = volume_of(volume_find(&n->sets, volumes_name(n, app)));
+	const struct volume_value *v = volume_value_of(volume_find(&n->sets, volumes_name_of_app(n, app)));
 
 	snprintf(w.app, sizeof(w.app), "%s", app);
-	if (!awaited_name(&w) || (need == VOLUME_TO_RESUME && v && v->owner.node == member_self(n->member)))
+	if (!awaited_name(&w) ||
+	    (need == VOLUME_TO_RESUME && v && v->owner.node == member_own_number(n->member)))
 		return false;
 	waiters = must(malloc(sizeof(w)));
 	*waiters = w;
@@ -243,10 +245,10 @@ bool volumes_await(struct netd *n, const char *app, enum volume_need need, volum
 	return true;
 }
 
-void volumes_split(struct netd *n, const char *app, uint64_t id)
+void volumes_allow_mirror_split(struct netd *n, const char *app, uint64_t id)
 {
 	struct volume_facts f;
-	struct volume_local *l = volume_local(volume_of(volume_of_app(&n->sets, app)), &f);
+	struct volume_local *l = volume_local(volume_value_of(volume_of_app(&n->sets, app)), &f);
 
 	if (!l)
 		return;
@@ -264,17 +266,17 @@ static int take(struct kddm_batch *b, struct netd *n, const char *app, condition
 {
 	const struct kddm_object *obj = volume_of_app(&n->sets, app);
 	struct volume_facts f;
-	const struct volume_local *l = volume_local(volume_of(obj), &f);
+	const struct volume_local *l = volume_local(volume_value_of(obj), &f);
 	struct volume_value v;
 
 	if (!obj)
-		return volumes_name(n, app) ? -ENODATA : 0;
-	v = *volume_of(obj);
-	if (v.owner.node == member_self(n->member))
+		return volumes_name_of_app(n, app) ? -ENODATA : 0;
+	v = *volume_value_of(obj);
+	if (v.owner.node == member_own_number(n->member))
 		return 0;
 	if (!l || (l->activity == VOLUME_RUNS && l->step == VOLUME_EVICT) || !may(&v, &f))
 		return -ENODATA;
-	volume_give(&v, f.self, phase, (uint64_t)realtime_ms());
+	volume_transfer_ownership(&v, f.self, phase, (uint64_t)realtime_ms());
 	return volume_put(b, &n->sets, obj, &v);
 }
 
@@ -283,7 +285,7 @@ int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
 	return take(b, n, app, volume_is_split, VOLUME_HANDOVER);
 }
 
-int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app)
+int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *app)
 {
 	int err = take(b, n, app, volume_may_return, VOLUME_ALONE);
 
@@ -297,13 +299,13 @@ int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app)
 /* A supervisor that discards frozen processes also keeps their sockets silent, so it is not disturbed. */
 void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why)
 {
-	const struct volume_value *v = volume_of(volume_record(l));
+	const struct volume_value *v = volume_value_of(volume_record(l));
 	char app[APP_NAME_MAX] = "";
 	struct move_value m;
 
 	if (readlink(volume_run_file(l->number, "user").path, app, sizeof(app) - 1) < 0)
 		return;
-	if (volume_move(l->netd, v, &m) && !strcmp(v->app, app) && !volume_app_runs(l->netd, app) &&
+	if (volume_move(l->netd, v, &m) && !strcmp(v->app, app) && !volume_app_is_running(l->netd, app) &&
 	    f->self == (m.step == MOVE_FLIPPED ? m.src : m.dst))
 		return;
 	log_warn("terminating application %s: volume %s: %s", app, l->name, why);
@@ -320,7 +322,7 @@ static void on_measured(void *arg, int status, json_t *ok, json_t *error)
 }
 
 /* The file system is mounted only in the application's namespace. */
-void volume_measure(struct volume_local *l, const struct volume_value *v)
+void volume_measure_usage(struct volume_local *l, const struct volume_value *v)
 {
 	struct netd *n = l->netd;
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), v->app);

@@ -47,10 +47,10 @@ static json_t *read_copy(struct netd *n, const char *text, struct volume_copy *c
 	const char *colon = strchr(text, ':');
 	_free_ char *node = must(strndup(text, strcspn(text, ":")));
 
-	*copy = (struct volume_copy){.node = member_find(n->member, node)};
+	*copy = (struct volume_copy){.node = member_find_node(n->member, node)};
 	if (!copy->node)
 		return answer_error("`netctl nodes` lists the nodes", "there is no node '%s'", node);
-	if (!member_alive(n->member, copy->node) || member_witness(n->member, copy->node))
+	if (!member_node_is_alive(n->member, copy->node) || member_node_is_witness(n->member, copy->node))
 		return answer_error("choose a node that is up and not a witness; see `netctl nodes`",
 				    "node '%s' cannot hold a copy", node);
 	if (colon && (colon[1] != '/' || strlen(colon) > sizeof(copy->device)))
@@ -68,7 +68,7 @@ static uint32_t free_number(struct netd *n)
 	const struct kddm_object *obj;
 	uint32_t index = 0;
 
-	kddm_for_each(n->sets.volumes, obj) used[volume_of(obj)->number - VOLUME_FIRST] = true;
+	kddm_for_each(n->sets.volumes, obj) used[volume_value_of(obj)->number - VOLUME_FIRST] = true;
 	while (used[index])
 		index++;
 	return VOLUME_FIRST + index;
@@ -92,12 +92,12 @@ static json_t *take_named_nodes(struct command *c, struct volume_value *v)
 static json_t *choose_nodes(struct command *c, struct volume_value *v)
 {
 	struct netd *n = c->netd;
-	const uint32_t self = member_self(n->member);
-	const bool fits_here = field_int(json_object_get(c->survey, member_self_name(n->member)), "room");
+	const uint32_t self = member_own_number(n->member);
+	const bool fits_here = field_int(json_object_get(c->survey, member_own_name(n->member)), "room");
 	const char *node;
 	json_t *answer;
 
-	v->owner.node = *v->from || (fits_here && !member_drained(n->member, self))
+	v->owner.node = *v->from || (fits_here && !member_node_is_drained(n->member, self))
 				? self
 				: volume_best_node(n, c->name, v, c->survey);
 	v->mirror.node = v->copies > 1 ? volume_best_node(n, c->name, v, c->survey) : 0;
@@ -118,7 +118,7 @@ static bool has_copy(struct netd *n, const struct volume_value *v, const char *t
 {
 	const char *colon = strchr(text, ':');
 	_free_ char *node = must(strndup(text, strcspn(text, ":")));
-	const struct volume_copy *copy = volume_copy_on(v, member_find(n->member, node));
+	const struct volume_copy *copy = volume_copy_on_node(v, member_find_node(n->member, node));
 
 	return copy && copy->node && !strcmp(copy->device, colon ? colon + 1 : "");
 }
@@ -193,7 +193,7 @@ static json_t *edit_grow(struct command *c, struct volume_value *v)
 	if (!error && v->bytes < before)
 		return answer_error("create a smaller volume and copy the files",
 				    "it has %llu MiB and cannot shrink", (unsigned long long)before >> 20);
-	if (!error && v->bytes > before && (!v->owner.bytes || !volume_copy_usable(c->netd, &v->owner)))
+	if (!error && v->bytes > before && (!v->owner.bytes || !volume_copy_is_usable(c->netd, &v->owner)))
 		return answer_error(SEE_VOLUMES, "its current copy is not available");
 	if (!error && v->bytes > before)
 		announce(c, v, (v->bytes - before) / (*v->owner.device || *v->mirror.device ? 1 : 64));
@@ -208,20 +208,20 @@ static json_t *edit_move(struct command *c, struct volume_value *v)
 
 	if (error)
 		return error;
-	v->yields = !strcmp(from, member_name(n->member, v->owner.node));
-	if (!v->yields && (v->copies == 1 || strcmp(from, member_name(n->member, v->mirror.node)) != 0))
+	v->yields = !strcmp(from, member_node_name(n->member, v->owner.node));
+	if (!v->yields && (v->copies == 1 || strcmp(from, member_node_name(n->member, v->mirror.node)) != 0))
 		return answer_error(SEE_VOLUMES, "it has no copy on %s", from);
-	if (volume_copy_on(v, v->next.node))
+	if (volume_copy_on_node(v, v->next.node))
 		return answer_error(SEE_VOLUMES, "it already has a copy on %s",
-				    member_name(n->member, v->next.node));
+				    member_node_name(n->member, v->next.node));
 	if (volume_node_verdict(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
 		return answer_error("choose another node, or change that option first",
 				    "--nodes of its application excludes %s",
-				    member_name(n->member, v->next.node));
+				    member_node_name(n->member, v->next.node));
 	if (v->yields && volume_user_node(&n->sets, v))
 		return answer_error("migrate or stop that application first", "%s uses the copy on %s",
 				    v->app, from);
-	if (!volume_copy_usable(n, &v->owner))
+	if (!volume_copy_is_usable(n, &v->owner))
 		return answer_error(SEE_VOLUMES, "its current copy is not available");
 	if (v->yields && v->mirror.node && v->phase != VOLUME_MIRRORED)
 		return answer_error("wait for the mirror, or move the mirror first",
@@ -234,7 +234,7 @@ static json_t *edit_verify(struct command *c, struct volume_value *v)
 {
 	if (volume_node_is_0_3(c->netd, v->owner.node) || volume_node_is_0_3(c->netd, v->mirror.node))
 		return answer_error("upgrade the nodes of both copies", "a node cannot verify its copy");
-	if (!volume_copy_usable(c->netd, &v->owner) || !volume_copy_usable(c->netd, &v->mirror))
+	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
 	if (v->verification.cause != VERIFY_REQUESTED)
 		volume_verify(v, VERIFY_REQUESTED);
@@ -254,8 +254,8 @@ static json_t *refuse_in_use(struct command *c, const struct volume_value *v)
 
 static json_t *edit_del(struct command *c, struct volume_value *v)
 {
-	volume_retire(v, &v->owner);
-	volume_retire(v, &v->mirror);
+	volume_retire_copy(v, &v->owner);
+	volume_retire_copy(v, &v->mirror);
 	v->next = (struct volume_copy){0};
 	v->phase = VOLUME_DELETING;
 	return refuse_in_use(c, v);
@@ -280,8 +280,8 @@ static void finish(struct command *c, json_t *error, bool changed)
 		ctl_fail(c->request, CTL_FAILED, field_string(error, "remedy"), "volume %s: %s", c->name,
 			 field_text(error, "error"));
 	else
-		ctl_ok(c->request, json_pack("[{ss sb sO*}]", "volume", c->name, "changed", changed, "notice",
-					     c->notice));
+		ctl_reply_ok(c->request, json_pack("[{ss sb sO*}]", "volume", c->name, "changed", changed,
+						   "notice", c->notice));
 	json_decref(error);
 	command_free(c);
 }
@@ -310,7 +310,8 @@ static void on_probed(void *arg, int status, json_t *answer)
 	else
 		finish(c,
 		       answer_error(field_string(answer, "remedy"), "%s: %s",
-				    member_name(c->netd->member, c->probed[0]), answer_why(status, answer)),
+				    member_node_name(c->netd->member, c->probed[0]),
+				    answer_why(status, answer)),
 		       false);
 }
 
@@ -319,7 +320,7 @@ static bool probe(struct command *c, const struct volume_value *v, const struct 
 {
 	json_auto_t *request = NULL;
 
-	if (!volume_copy_usable(c->netd, copy) || copy->node == c->probed[0] || copy->node == c->probed[1])
+	if (!volume_copy_is_usable(c->netd, copy) || copy->node == c->probed[0] || copy->node == c->probed[1])
 		return false;
 	c->probed[1] = c->probed[0];
 	c->probed[0] = copy->node;
@@ -345,7 +346,7 @@ static void write_new(struct command *c, const struct volume_value *v)
 static void proceed(struct command *c)
 {
 	const struct kddm_object *obj = volume_find(&c->netd->sets, c->name);
-	struct volume_value v = obj ? *volume_of(obj) : (struct volume_value){0};
+	struct volume_value v = obj ? *volume_value_of(obj) : (struct volume_value){0};
 	json_t *error;
 
 	if (!obj && c->edit != edit_create)
@@ -354,7 +355,7 @@ static void proceed(struct command *c)
 		error = answer_error("wait until its nodes have erased their copies", "it is being deleted");
 	else
 		error = c->edit(c, &v);
-	if (error || (obj && !memcmp(&v, volume_of(obj), sizeof(v))))
+	if (error || (obj && !memcmp(&v, volume_value_of(obj), sizeof(v))))
 		finish(c, error, false);
 	else if (c->edit == edit_move
 			 ? probe(c, &v, &v.next)
@@ -363,7 +364,7 @@ static void proceed(struct command *c)
 	else if (field_true(c->args, "dry_run"))
 		finish(c, NULL, true);
 	else if (obj)
-		volume_submit(c->netd, obj, &v, on_written, c);
+		volume_submit_change(c->netd, obj, &v, on_written, c);
 	else
 		write_new(c, &v);
 }

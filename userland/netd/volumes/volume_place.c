@@ -35,7 +35,7 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	if (!p->netd->apps)
 		return;
 	if (result->failure)
-		peer_call_answer(p->call, answer_error(NULL, "%s", volume_failure(result)));
+		peer_call_answer(p->call, answer_error(NULL, "%s", volume_failure_text(result)));
 	else if (room < p->bytes)
 		peer_call_answer(p->call, answer_error("free space in " VOLUME_STATE_DIR
 						       ", enlarge the block device, or use a smaller size",
@@ -56,7 +56,7 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 	field_copy(request, "volume", order.name, sizeof(order.name));
 	field_copy(request, "device", order.device, sizeof(order.device));
 	field_copy(request, "from", order.from, sizeof(order.from));
-	if (volume_spawn(p->netd, &order, how, NULL) < 0)
+	if (volume_spawn_helper(p->netd, &order, how, NULL) < 0)
 		on_probed(p, &(struct spawn_result){.failure = "cannot be started", .output = (char[]){""}});
 }
 
@@ -69,7 +69,7 @@ static bool find_user(struct netd *n, const char *name, const struct volume_valu
 	json_auto_t *kept = NULL;
 	struct app_value app;
 
-	if (volume_user_node(&n->sets, v) && objects_app(&n->sets, v->app, &app, NULL) &&
+	if (volume_user_node(&n->sets, v) && objects_read_app(&n->sets, v->app, &app, NULL) &&
 	    !(app.flags & APP_SERVICE)) {
 		strcpy(user, v->app);
 		*rules = app.rules;
@@ -77,7 +77,7 @@ static bool find_user(struct netd *n, const char *name, const struct volume_valu
 	}
 	if (!service_of_volume(&n->sets, name, user))
 		return false;
-	kept = kept_get(&n->sets, user);
+	kept = kept_state_get(&n->sets, user);
 	*rules = ((const struct service_value *)service_find(&n->sets, user)->value)->rules;
 	app_rules_parse(json_object_get(kept, "rules"), rules);
 	return true;
@@ -104,12 +104,13 @@ uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_
 
 	json_object_foreach(answers, node_name, answer)
 	{
-		const uint32_t node = member_find(n->member, node_name);
+		const uint32_t node = member_find_node(n->member, node_name);
 		const enum rules_verdict verdict = volume_node_verdict(n, name, v, node);
 		const json_int_t room = field_int(answer, "room");
 		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
-		if (worth > most && !volume_copy_on(v, node) && !member_drained(n->member, node)) {
+		if (worth > most && !volume_copy_on_node(v, node) &&
+		    !member_node_is_drained(n->member, node)) {
 			most = worth;
 			best = node;
 		}
@@ -131,9 +132,9 @@ static bool needs_new_mirror(struct netd *n, const char *name, const struct volu
 	const uint64_t delay_ms = member_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
 	/* An error stays while a step keeps failing, such as a growth or the release of a former owner's mount. */
-	const bool mirror_works = volume_copy_usable(n, &v->mirror) && !*v->mirror.report.error;
+	const bool mirror_works = volume_copy_is_usable(n, &v->mirror) && !*v->mirror.report.error;
 
-	if (volume_is_doubtful(n, v) || v->copies < 2 || v->next.node || !volume_copy_usable(n, &v->owner))
+	if (volume_is_doubtful(n, v) || v->copies < 2 || v->next.node || !volume_copy_is_usable(n, &v->owner))
 		return false;
 	if (volume_node_verdict(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
 		return true;
@@ -149,12 +150,12 @@ static void on_surveyed(void *arg, json_t *answers)
 	const struct kddm_object *obj = l->netd->apps ? volume_record(l) : NULL;
 	struct volume_value v;
 
-	if (!obj || !needs_new_mirror(l->netd, l->name, volume_of(obj)))
+	if (!obj || !needs_new_mirror(l->netd, l->name, volume_value_of(obj)))
 		return;
-	v = *volume_of(obj);
+	v = *volume_value_of(obj);
 	v.next.node = volume_best_node(l->netd, l->name, &v, answers);
 	if (v.next.node)
-		volume_submit(l->netd, obj, &v, NULL, NULL);
+		volume_submit_change(l->netd, obj, &v, NULL, NULL);
 }
 
 void volume_repair(struct volume_local *l, const struct volume_value *v)
@@ -180,11 +181,11 @@ void volume_forget_left_nodes(struct netd *n)
 		return;
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		for (int i = 0; i < VOLUME_FORMER_MAX && volume_of(obj)->former[i]; i++) {
-			struct volume_value v = *volume_of(obj);
+		for (int i = 0; i < VOLUME_FORMER_MAX && volume_value_of(obj)->former[i]; i++) {
+			struct volume_value v = *volume_value_of(obj);
 
-			if (!info_of(n, v.former[i]) && volume_forget(&v, v.former[i])) {
-				volume_submit(n, obj, &v, NULL, NULL);
+			if (!info_of(n, v.former[i]) && volume_forget_node(&v, v.former[i])) {
+				volume_submit_change(n, obj, &v, NULL, NULL);
 				return;
 			}
 		}
@@ -193,5 +194,5 @@ void volume_forget_left_nodes(struct netd *n)
 
 int volume_place_start(struct netd *n)
 {
-	return peer_handle(n->peers, VOLUME_PROBE_OP, peer_probe, n);
+	return peer_register_handler(n->peers, VOLUME_PROBE_OP, peer_probe, n);
 }

@@ -24,7 +24,7 @@ static bool add_fault(const struct volume_local *l, const struct volume_copy *ow
 		*report = own->report;
 	else if (*l->damage)
 		set_reason(report, COPY_DAMAGED, l->damage);
-	else if (volume_hangs(l))
+	else if (volume_disk_hangs(l))
 		set_reason(report, COPY_HANGS, "the disk hangs");
 	else
 		return false;
@@ -42,7 +42,7 @@ static void add_owner_problem(const struct volume_local *l, const struct volume_
 	else if (f->has_errors)
 		set_reason(report, COPY_WORKS,
 			   "ext4 has found an error; the file system is checked before the next start");
-	else if (l->watch.evidence.unlinked && volume_of(volume_record(l))->phase == VOLUME_ALONE)
+	else if (l->watch.evidence.unlinked && volume_value_of(volume_record(l))->phase == VOLUME_ALONE)
 		set_reason(report, COPY_WORKS,
 			   "a file of the only current copy was deleted; do not restart this node");
 }
@@ -63,7 +63,7 @@ static void add_evidence(struct volume_local *l, struct volume_copy *own)
 {
 	const uint64_t now = uv_now(l->netd->loop);
 	const uint64_t interval_ms =
-		MAX(GENERATION_MS, GENERATION_GAP_MS * kddm_count(l->netd->sets.volumes));
+		MAX(GENERATION_MS, GENERATION_GAP_MS * kddm_count_objects(l->netd->sets.volumes));
 
 	own->synchronous = l->watch.evidence.synchronous;
 	if (l->watch.evidence.generation > own->generation &&
@@ -82,9 +82,10 @@ static void schedule_verification(struct netd *n, struct volume_value *v, const 
 		volume_verify(v, VERIFY_SCHEDULED);
 }
 
-bool volume_publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+bool volume_publish_report(struct volume_local *l, const struct kddm_object *obj,
+			   const struct volume_facts *f)
 {
-	struct volume_value v = *volume_of(obj);
+	struct volume_value v = *volume_value_of(obj);
 	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
 	struct volume_report report = l->report;
 
@@ -97,9 +98,9 @@ bool volume_publish(struct volume_local *l, const struct kddm_object *obj, const
 	if (!add_fault(l, own, &report) && l->watch.examined)
 		add_evidence(l, own);
 	own->report = report;
-	if (!memcmp(&v, volume_of(obj), sizeof(v)))
+	if (!memcmp(&v, volume_value_of(obj), sizeof(v)))
 		return false;
-	volume_propose(l, obj, &v);
+	volume_propose_change(l, obj, &v);
 	return true;
 }
 
@@ -111,24 +112,24 @@ static void on_fault_published(void *arg, const struct kddm_result *result)
 
 void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
 {
-	struct volume_value v = *volume_of(obj);
+	struct volume_value v = *volume_value_of(obj);
 	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
 	const uint8_t before = own->report.failed;
 
 	if (l->publishes || !add_fault(l, own, &own->report) || own->report.failed == before)
 		return;
 	l->publishes = true;
-	volume_submit(l->netd, obj, &v, on_fault_published, l);
+	volume_submit_change(l->netd, obj, &v, on_fault_published, l);
 }
 
 /* A deleted volume has no owner, so that report is free for the first node that cannot erase its copy. */
 void volume_publish_erase_error(struct volume_local *l, const struct kddm_object *obj)
 {
-	struct volume_value v = *volume_of(obj);
+	struct volume_value v = *volume_value_of(obj);
 
 	if (v.phase != VOLUME_DELETING || !*l->report.error || *v.owner.report.error)
 		return;
 	snprintf(v.owner.report.error, sizeof(v.owner.report.error), "%.63s: %.155s",
-		 member_self_name(l->netd->member), l->report.error);
-	volume_propose(l, obj, &v);
+		 member_own_name(l->netd->member), l->report.error);
+	volume_propose_change(l, obj, &v);
 }

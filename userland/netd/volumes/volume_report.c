@@ -11,11 +11,11 @@ static enum condition condition_of(struct netd *n, const struct volume_value *v)
 {
 	if (v->phase == VOLUME_DELETING)
 		return DELETING;
-	if (!volume_copy_usable(n, &v->owner) || volume_is_doubtful(n, v))
+	if (!volume_copy_is_usable(n, &v->owner) || volume_is_doubtful(n, v))
 		return UNAVAILABLE;
 	if (!v->owner.bytes)
 		return CREATING;
-	if (v->mirror.node && !volume_copy_usable(n, &v->mirror))
+	if (v->mirror.node && !volume_copy_is_usable(n, &v->mirror))
 		return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED ? UNAVAILABLE : DEGRADED;
 	if (*v->owner.report.error || *v->mirror.report.error)
 		return DEGRADED;
@@ -24,15 +24,15 @@ static enum condition condition_of(struct netd *n, const struct volume_value *v)
 
 static const char *copy_state(struct netd *n, const struct volume_value *v, const struct volume_copy *c)
 {
-	if (!volume_copy_usable(n, c))
-		return member_alive(n->member, c->node) ? "failed" : "down";
+	if (!volume_copy_is_usable(n, c))
+		return member_node_is_alive(n->member, c->node) ? "failed" : "down";
 	if (!c->bytes)
 		return "creating";
 	if (volume_is_doubtful(n, v))
 		return "stale";
 	if (c == &v->owner || v->phase == VOLUME_MIRRORED)
 		return "current";
-	return v->phase == VOLUME_SYNCING && volume_copy_usable(n, &v->owner) ? "syncing" : "stale";
+	return v->phase == VOLUME_SYNCING && volume_copy_is_usable(n, &v->owner) ? "syncing" : "stale";
 }
 
 static json_t *copy_json(struct netd *n, const char *name, const struct volume_value *v,
@@ -42,8 +42,8 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_v
 
 	if (!c->node)
 		return NULL;
-	return json_pack("{ss ss so? ss? so sb si ss?}", "node", member_name(n->member, c->node), "state",
-			 state, "synced_percent",
+	return json_pack("{ss ss so? ss? so sb si ss?}", "node", member_node_name(n->member, c->node),
+			 "state", state, "synced_percent",
 			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
 			 "device", *c->device ? c->device : NULL, "path",
 			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
@@ -62,13 +62,13 @@ static json_t *problem_of(struct netd *n, const struct volume_value *v)
 	if (v->phase == VOLUME_DELETING && *v->owner.report.error)
 		return json_string(v->owner.report.error);
 	for (int i = 0; v->phase == VOLUME_DELETING && i < VOLUME_FORMER_MAX && v->former[i]; i++)
-		if (!member_alive(n->member, v->former[i]))
+		if (!member_node_is_alive(n->member, v->former[i]))
 			return json_sprintf("%s is down, and will erase its copy when it returns",
-					    member_name(n->member, v->former[i]));
+					    member_node_name(n->member, v->former[i]));
 	for (int i = 0; i < 2 && copies[i]->node; i++) {
-		const char *node = member_name(n->member, copies[i]->node);
+		const char *node = member_node_name(n->member, copies[i]->node);
 
-		if (!member_alive(n->member, copies[i]->node))
+		if (!member_node_is_alive(n->member, copies[i]->node))
 			return json_sprintf("%s is down", node);
 		if (*copies[i]->report.error)
 			return json_sprintf("%s: %s", node, copies[i]->report.error);
@@ -84,7 +84,7 @@ static json_t *verification_json(const struct volume_value *v)
 			 check->cause && v->mirror.node
 				 ? json_integer((json_int_t)(check->position * 100 / v->bytes))
 				 : NULL,
-			 "ended", ctl_time(check->results ? check->ended_ms : 0), "repaired_bytes",
+			 "ended", ctl_time_to_json(check->results ? check->ended_ms : 0), "repaired_bytes",
 			 check->results ? json_integer((json_int_t)check->repaired_bytes) : NULL, "results",
 			 (int)check->results);
 }
@@ -102,25 +102,26 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 {
 	static const char *const words[] = {"healthy",	"creating",    "syncing",
 					    "degraded", "unavailable", "deleting"};
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 	const int used = v->owner.report.used_percent;
 	const int current = !strcmp(copy_state(n, v, &v->owner), "current") +
 			    !strcmp(copy_state(n, v, &v->mirror), "current");
 	char name[APP_NAME_MAX];
 
-	objects_name(obj, name);
+	objects_key_to_name(obj, name);
 	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss?}", "volume", name, "state",
 			 words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
 			 used ? json_integer(used) : NULL, "app",
 			 volume_user_node(&n->sets, v) ? v->app : NULL, "owner",
-			 v->owner.node ? member_name(n->member, v->owner.node) : NULL, "wanted",
+			 v->owner.node ? member_node_name(n->member, v->owner.node) : NULL, "wanted",
 			 v->owner.node ? v->copies : 0, "current", current, "copies",
 			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
 			 (int)v->number, "problem", problem_of(n, v), "verification", verification_json(v),
-			 "fsck", ctl_time(v->fsck_ms), "mirror_excluded_by", failover_obstacle(n, name, v));
+			 "fsck", ctl_time_to_json(v->fsck_ms), "mirror_excluded_by",
+			 failover_obstacle(n, name, v));
 }
 
-json_t *volumes_json(struct netd *n)
+json_t *volumes_to_json(struct netd *n)
 {
 	const struct kddm_object *obj;
 	json_t *rows = json_array();
@@ -144,9 +145,9 @@ static void add_problem(json_t *list, const char *severity, json_t *text, const 
 					      remedy));
 }
 
-void volumes_problems(struct netd *n, json_t *list)
+void volumes_list_problems(struct netd *n, json_t *list)
 {
-	json_auto_t *rows = volumes_json(n);
+	json_auto_t *rows = volumes_to_json(n);
 	json_t *row;
 	size_t i;
 
@@ -182,7 +183,7 @@ void volumes_problems(struct netd *n, json_t *list)
 
 json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target)
 {
-	const struct volume_value *v = volume_of(volume_of_app(&n->sets, app));
+	const struct volume_value *v = volume_value_of(volume_of_app(&n->sets, app));
 
 	return v && v->mirror.node != target && v->copies > 1 ? volume_exposure_notice(v->bytes) : NULL;
 }
@@ -203,13 +204,14 @@ bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		if (!node || volume_of(obj)->owner.node != node ||
-		    condition_of(n, volume_of(obj)) == DELETING ||
-		    (volume_of(obj)->phase == VOLUME_MIRRORED && condition_of(n, volume_of(obj)) == HEALTHY))
+		if (!node || volume_value_of(obj)->owner.node != node ||
+		    condition_of(n, volume_value_of(obj)) == DELETING ||
+		    (volume_value_of(obj)->phase == VOLUME_MIRRORED &&
+		     condition_of(n, volume_value_of(obj)) == HEALTHY))
 			continue;
 		ctl_fail(r, CTL_FAILED,
 			 "move the copy with `netctl volume move`, or use --force to give it up",
-			 "%s has the only current copy of volume %.*s", member_name(n->member, node),
+			 "%s has the only current copy of volume %.*s", member_node_name(n->member, node),
 			 (int)obj->key_len, (const char *)obj->key);
 		return true;
 	}
@@ -220,20 +222,21 @@ bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+	const struct volume_value *v = volume_value_of(volume_find(&n->sets, field_text(args, "volume")));
 	struct app_rules rules = {0};
 	bool moves;
 
 	app_rules_parse(json_object_get(args, "rules"), &rules);
 	moves = v && v->copies > 1 && v->mirror.node &&
-		(app_rules_check(&rules, RULES_START, member_name(n->member, v->mirror.node), false) ||
-		 app_rules_check(&rules, RULES_START, member_name(n->member, v->owner.node), false));
-	ctl_ok(r, moves ? json_pack("[{so}]", "notice", volume_exposure_notice(v->bytes)) : json_array());
+		(app_rules_check(&rules, RULES_START, member_node_name(n->member, v->mirror.node), false) ||
+		 app_rules_check(&rules, RULES_START, member_node_name(n->member, v->owner.node), false));
+	ctl_reply_ok(r,
+		     moves ? json_pack("[{so}]", "notice", volume_exposure_notice(v->bytes)) : json_array());
 }
 
 static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
 {
-	ctl_ok(r, volumes_json(arg));
+	ctl_reply_ok(r, volumes_to_json(arg));
 }
 
 void volume_report_start(struct netd *n)

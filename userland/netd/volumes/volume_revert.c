@@ -16,7 +16,8 @@ static bool has_current_copy(struct netd *n, const struct volume_value *v, const
 {
 	if (f->health == HEALTH_DAMAGED && v->owner.node == f->self && v->phase != VOLUME_MIRRORED)
 		return false;
-	return volume_copy_usable(n, v->owner.node == f->self ? &v->mirror : &v->owner) || f->drbd.primary ||
+	return volume_copy_is_usable(n, v->owner.node == f->self ? &v->mirror : &v->owner) ||
+	       f->drbd.primary ||
 	       (v->phase == VOLUME_MIRRORED && f->drbd.disk == DRBD_UP_TO_DATE &&
 		f->health != HEALTH_DAMAGED);
 }
@@ -25,10 +26,10 @@ static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
 {
 	struct volume_facts f;
 	const struct volume_local *l = volume_local(v, &f);
-	const struct volume_copy *own = l ? volume_copy_on(v, f.self) : NULL;
+	const struct volume_copy *own = l ? volume_copy_on_node(v, f.self) : NULL;
 
 	if (!own || l->activity != VOLUME_IDLE)
-		return answer_error("try again", "the copy on %s is not ready", member_self_name(n->member));
+		return answer_error("try again", "the copy on %s is not ready", member_own_name(n->member));
 	if (!f.doubtful && has_current_copy(n, v, &f))
 		return answer_error(SEE_VOLUMES,
 				    "a current copy is available, so nothing has to be given up");
@@ -38,9 +39,9 @@ static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
 		return answer_error(
 			"bring the other node back, or save that image before you delete the volume",
 			"the copy on %s is incomplete; %s still has an earlier copy in " VOLUME_STATE_DIR,
-			member_self_name(n->member), member_name(n->member, v->former[0]));
+			member_own_name(n->member), member_node_name(n->member, v->former[0]));
 	return answer_error("bring the other node back, or delete the volume and restore a backup",
-			    "the copy on %s is incomplete", member_self_name(n->member));
+			    "the copy on %s is incomplete", member_own_name(n->member));
 }
 
 static void on_reverted(void *arg, const struct kddm_result *result)
@@ -61,37 +62,38 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct netd *n = arg;
 	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
-	const uint32_t self = member_self(n->member);
-	json_t *answer = refuse_revert(n, volume_of(obj));
+	const uint32_t self = member_own_number(n->member);
+	json_t *answer = refuse_revert(n, volume_value_of(obj));
 	struct revert *revert;
 	struct volume_value v;
 
 	if (!answer) {
-		v = *volume_of(obj);
+		v = *volume_value_of(obj);
 		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
-				   member_self_name(n->member), "from",
-				   member_name(n->member, volume_other_node(&v, self)), "since",
-				   ctl_time(v.owner.node == self || v.phase == VOLUME_MIRRORED ? 0
-											       : v.since_ms));
+				   member_own_name(n->member), "from",
+				   member_node_name(n->member, volume_other_node(&v, self)), "since",
+				   ctl_time_to_json(v.owner.node == self || v.phase == VOLUME_MIRRORED
+							    ? 0
+							    : v.since_ms));
 	}
 	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
 		peer_call_answer(call, answer);
 		return;
 	}
-	volume_give(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
+	volume_transfer_ownership(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
 	v.generation = volume_generation(n);
 	volume_recreate_mirror(&v); /* DRBD would take that copy for the newer one */
 	v.owner.report = (struct volume_report){0};
 	v.owner.generation = 0;
 	revert = must(malloc(sizeof(*revert)));
 	*revert = (struct revert){call, answer, volume_local(&v, &(struct volume_facts){0})};
-	volume_submit(n, obj, &v, on_reverted, revert);
+	volume_submit_change(n, obj, &v, on_reverted, revert);
 }
 
 static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_value *v = volume_of(volume_find(&n->sets, field_text(args, "volume")));
+	const struct volume_value *v = volume_value_of(volume_find(&n->sets, field_text(args, "volume")));
 	const char *named = field_string(args, "node");
 	uint32_t nodes[2], count = 0;
 
@@ -99,11 +101,11 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 		const struct volume_copy *copy = i ? &v->mirror : &v->owner;
 		/* The generations of a recovered log can be out of date too. */
 		const bool may_be_chosen = copy->report.failed == COPY_DAMAGED &&
-					   member_alive(n->member, copy->node) &&
+					   member_node_is_alive(n->member, copy->node) &&
 					   (named || volume_is_doubtful(n, v));
 
-		if ((may_be_chosen || volume_copy_usable(n, copy)) &&
-		    (!named || copy->node == member_find(n->member, named)))
+		if ((may_be_chosen || volume_copy_is_usable(n, copy)) &&
+		    (!named || copy->node == member_find_node(n->member, named)))
 			nodes[count++] = copy->node;
 	}
 	if (!count)
@@ -120,5 +122,5 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 int volume_revert_start(struct netd *n)
 {
 	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
-	return peer_handle(n->peers, REVERT_OP, peer_revert, n);
+	return peer_register_handler(n->peers, REVERT_OP, peer_revert, n);
 }

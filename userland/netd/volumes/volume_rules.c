@@ -29,7 +29,7 @@ static bool is_linked(const struct volume_facts *f)
 	return f->drbd.link >= DRBD_SYNCING;
 }
 
-bool volume_is_former(const struct volume_value *v, uint32_t node)
+bool volume_is_former_copy(const struct volume_value *v, uint32_t node)
 {
 	for (int i = 0; i < VOLUME_FORMER_MAX; i++)
 		if (v->former[i] == node)
@@ -251,13 +251,13 @@ static enum volume_step detached_step(const struct volume_copy *own, const struc
 
 enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f)
 {
-	const struct volume_copy *own = v ? volume_copy_on(v, f->self) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, f->self) : NULL;
 
 	if (f->doubtful)
 		return own && own->bytes ? keep_unused(f) : once_detached(f, VOLUME_WAIT);
 	/* A replaced copy is kept until its successor is current. */
 	if (!own)
-		return once_detached(f, v && volume_is_former(v, f->self) &&
+		return once_detached(f, v && volume_is_former_copy(v, f->self) &&
 							(v->phase == VOLUME_DELETING || volume_is_complete(v))
 						? VOLUME_ERASE
 						: VOLUME_WAIT);
@@ -279,7 +279,8 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 
 /* ---- changes to the record ---- */
 
-void volume_give(struct volume_value *v, uint32_t node, enum volume_phase phase, uint64_t now_ms)
+void volume_transfer_ownership(struct volume_value *v, uint32_t node, enum volume_phase phase,
+			       uint64_t now_ms)
 {
 	const struct volume_copy previous = v->owner;
 
@@ -296,7 +297,7 @@ void volume_give(struct volume_value *v, uint32_t node, enum volume_phase phase,
 	v->yields = false;
 }
 
-bool volume_forget(struct volume_value *v, uint32_t node)
+bool volume_forget_node(struct volume_value *v, uint32_t node)
 {
 	int kept = 0;
 
@@ -307,7 +308,7 @@ bool volume_forget(struct volume_value *v, uint32_t node)
 	return kept < VOLUME_FORMER_MAX;
 }
 
-void volume_retire(struct volume_value *v, struct volume_copy *copy)
+void volume_retire_copy(struct volume_value *v, struct volume_copy *copy)
 {
 	if (copy->node) {
 		memmove(v->former + 1, v->former, sizeof(v->former) - sizeof(*v->former));
@@ -318,8 +319,8 @@ void volume_retire(struct volume_value *v, struct volume_copy *copy)
 
 static void replace_mirror(struct volume_value *v, uint32_t node, uint64_t now_ms)
 {
-	volume_retire(v, &v->mirror);
-	volume_forget(v, node);
+	volume_retire_copy(v, &v->mirror);
+	volume_forget_node(v, node);
 	v->mirror = node == v->next.node ? v->next : (struct volume_copy){.node = node};
 	v->next = (struct volume_copy){0};
 	v->since_ms = now_ms;
@@ -349,7 +350,7 @@ static void pair(struct volume_value *v, uint64_t session)
 
 static void part(struct volume_value *v, uint64_t now_ms)
 {
-	volume_give(v, v->owner.node, VOLUME_SYNCING, now_ms);
+	volume_transfer_ownership(v, v->owner.node, VOLUME_SYNCING, now_ms);
 	v->session = VOLUME_SESSION_ENDS;
 }
 
@@ -367,12 +368,12 @@ static void advance(struct volume_value *v, uint64_t differing_bytes, uint64_t n
 		part(v, now_ms);
 }
 
-bool volume_apply(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
-		  uint64_t now_ms)
+bool volume_apply_change(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
+			 uint64_t now_ms)
 {
 	switch (step) {
 	case VOLUME_GO_ALONE:
-		volume_give(v, f->self, VOLUME_ALONE, now_ms);
+		volume_transfer_ownership(v, f->self, VOLUME_ALONE, now_ms);
 		return true;
 	case VOLUME_PAIR:
 		pair(v, f->offer);

@@ -61,8 +61,8 @@ struct volume_facts {
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
 enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f);
 /* Changes the record after a step. Returns false if the step leaves the record as it is. */
-bool volume_apply(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
-		  uint64_t now_ms);
+bool volume_apply_change(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
+			 uint64_t now_ms);
 
 /* Returns true if an application may mount the volume on this node, or resume with it. */
 bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f);
@@ -83,14 +83,15 @@ void volume_verify(struct volume_value *v, enum volume_verify_cause cause);
 /* Makes the mirror's node create its copy again, with the blocks that it has. */
 void volume_recreate_mirror(struct volume_value *v);
 /* Makes the copy on `node` the only current one. */
-void volume_give(struct volume_value *v, uint32_t node, enum volume_phase phase, uint64_t now_ms);
+void volume_transfer_ownership(struct volume_value *v, uint32_t node, enum volume_phase phase,
+			       uint64_t now_ms);
 /* Empties `copy`, whose node has to erase its files. */
-void volume_retire(struct volume_value *v, struct volume_copy *copy);
-bool volume_is_former(const struct volume_value *v, uint32_t node);
+void volume_retire_copy(struct volume_value *v, struct volume_copy *copy);
+bool volume_is_former_copy(const struct volume_value *v, uint32_t node);
 /* Removes `node` from the nodes that have to erase a copy. Returns false if it was not among them. */
-bool volume_forget(struct volume_value *v, uint32_t node);
+bool volume_forget_node(struct volume_value *v, uint32_t node);
 
-static inline const struct volume_copy *volume_copy_on(const struct volume_value *v, uint32_t node)
+static inline const struct volume_copy *volume_copy_on_node(const struct volume_value *v, uint32_t node)
 {
 	return v->owner.node == node ? &v->owner : v->mirror.node == node ? &v->mirror : NULL;
 }

@@ -101,7 +101,7 @@ static struct volume_ends choose_ends(const struct volume_local *l, uint32_t oth
 	if (parse_address(bulk_address(n), port, &ends.own) && parse_address(other_bulk, port, &ends.other) &&
 	    ends.own.sa.sa_family == ends.other.sa.sa_family)
 		return ends;
-	return (struct volume_ends){node_address(n, member_self(n->member), port),
+	return (struct volume_ends){node_address(n, member_own_number(n->member), port),
 				    node_address(n, other, port)};
 }
 
@@ -141,7 +141,7 @@ void volume_session_adopt(struct volume_local *l)
 static const char *install(struct volume_local *l, const struct volume_value *v,
 			   const struct session_keys *keys, json_t *message)
 {
-	const uint32_t self = member_self(l->netd->member);
+	const uint32_t self = member_own_number(l->netd->member);
 	const struct volume_ends ends =
 		choose_ends(l, volume_other_node(v, self), field_text(message, "bulk"));
 	struct ipsec_tunnel esp = {.family = ends.own.sa.sa_family,
@@ -157,7 +157,7 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	err = l->isolated ? try_bind(&ends.own) : 0;
 	if (err) {
 		snprintf(why, sizeof(why), "%.63s cannot use TCP port %u: %s",
-			 member_self_name(l->netd->member), l->number, strerror(-err));
+			 member_own_name(l->netd->member), l->number, strerror(-err));
 		return why;
 	}
 	copy_host(esp.own, &ends.own);
@@ -166,7 +166,7 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	explicit_bzero(&esp, sizeof(esp));
 	if (err) {
 		snprintf(why, sizeof(why), "%.63s cannot set up ESP and nftables: %s",
-			 member_self_name(l->netd->member), strerror(-err));
+			 member_own_name(l->netd->member), strerror(-err));
 		return why;
 	}
 	l->session.offer = keys->id;
@@ -183,7 +183,7 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct netd *n = arg;
 	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 	struct session_keys keys;
 	struct volume_facts f;
 	struct volume_local *l = volume_local(v, &f);
@@ -215,17 +215,17 @@ static void conclude(struct volume_local *l, const struct session_keys *keys, js
 	const char *why;
 
 	if (!field_string(answer, "bulk") || !obj || obj->version != l->version) {
-		volume_step_failed(l, field_string(answer, "error"));
+		volume_on_step_failed(l, field_string(answer, "error"));
 		return;
 	}
-	v = *volume_of(obj);
+	v = *volume_value_of(obj);
 	why = install(l, &v, keys, answer);
 	if (why) {
-		volume_step_failed(l, why);
+		volume_on_step_failed(l, why);
 		return;
 	}
-	volume_apply(&v, VOLUME_PAIR, &(struct volume_facts){.offer = keys->id}, 0);
-	volume_propose(l, obj, &v);
+	volume_apply_change(&v, VOLUME_PAIR, &(struct volume_facts){.offer = keys->id}, 0);
+	volume_propose_change(l, obj, &v);
 }
 
 static void on_answer(void *arg, int status, json_t *answer)
@@ -269,5 +269,5 @@ void volume_session_end(struct volume_local *l, const struct volume_facts *f)
 
 int volume_session_start(struct netd *n)
 {
-	return peer_handle(n->peers, OFFER_OP, peer_offer, n);
+	return peer_register_handler(n->peers, OFFER_OP, peer_offer, n);
 }

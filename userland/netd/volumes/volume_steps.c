@@ -39,7 +39,7 @@ static void clear_failure(struct volume_local *l)
 	set_error(l, "");
 }
 
-void volume_disk_failed(struct volume_local *l, const char *why)
+void volume_mark_disk_failed(struct volume_local *l, const char *why)
 {
 	if (l->report.failed)
 		return;
@@ -48,7 +48,7 @@ void volume_disk_failed(struct volume_local *l, const char *why)
 	delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
 }
 
-void volume_step_failed(struct volume_local *l, const char *why)
+void volume_on_step_failed(struct volume_local *l, const char *why)
 {
 	if (why)
 		set_error(l, why);
@@ -58,7 +58,7 @@ void volume_step_failed(struct volume_local *l, const char *why)
 	volumes_wake(0);
 }
 
-const char *volume_failure(const struct spawn_result *result)
+const char *volume_failure_text(const struct spawn_result *result)
 {
 	static char text[sizeof(((struct volume_report *)NULL)->error)];
 
@@ -73,8 +73,8 @@ const char *volume_failure(const struct spawn_result *result)
 
 /* ---- changes to the record ---- */
 
-void volume_submit(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
-		   kddm_done_fn *done, void *arg)
+void volume_submit_change(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
+			  kddm_done_fn *done, void *arg)
 {
 	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
 
@@ -92,16 +92,17 @@ static void on_proposed(void *arg, const struct kddm_result *result)
 	volumes_wake(result->status ? MOMENT_MAX_MS : 0);
 }
 
-void volume_propose(struct volume_local *l, const struct kddm_object *obj, const struct volume_value *v)
+void volume_propose_change(struct volume_local *l, const struct kddm_object *obj,
+			   const struct volume_value *v)
 {
 	l->activity = VOLUME_PROPOSES;
-	volume_submit(l->netd, obj, v, on_proposed, l);
+	volume_submit_change(l->netd, obj, v, on_proposed, l);
 }
 
 static void log_change(const struct volume_local *l, const struct volume_value *v,
 		       const struct volume_facts *f, bool takes_over)
 {
-	const char *mirror = member_name(l->netd->member, v->mirror.node);
+	const char *mirror = member_node_name(l->netd->member, v->mirror.node);
 
 	if (l->step == VOLUME_GO_ALONE)
 		log_info("volume %s: %s %s", l->name, takes_over ? "taking over from" : "continuing without",
@@ -117,15 +118,15 @@ static void log_change(const struct volume_local *l, const struct volume_value *
 
 static void change_record(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
 {
-	struct volume_value v = *volume_of(obj);
+	struct volume_value v = *volume_value_of(obj);
 	const bool takes_over = v.owner.node != f->self;
 
-	volume_apply(&v, l->step, f, (uint64_t)realtime_ms());
+	volume_apply_change(&v, l->step, f, (uint64_t)realtime_ms());
 	l->session.offer = 0;
 	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE)
 		l->session.refusals = l->session.timeouts = 0;
 	log_change(l, &v, f, takes_over);
-	volume_propose(l, obj, &v);
+	volume_propose_change(l, obj, &v);
 }
 
 /* ---- steps of ssi-volume ---- */
@@ -142,7 +143,8 @@ int volume_lock(uint32_t number)
 /* The other node's reports change the record all the time, and do not affect a step. */
 static bool order_still_holds(const struct volume_local *l, const struct kddm_object *obj)
 {
-	const struct volume_order now = volume_order_of(l, volume_of(obj), l->step), *then = &l->order;
+	const struct volume_order now = volume_order_for_node(l, volume_value_of(obj), l->step),
+				  *then = &l->order;
 
 	if (l->step == VOLUME_ERASE)
 		return obj->version == l->version;
@@ -155,23 +157,23 @@ static bool order_still_holds(const struct volume_local *l, const struct kddm_ob
 static void record_result(struct volume_local *l)
 {
 	const struct kddm_object *obj = volume_record(l);
-	const uint32_t self = member_self(l->netd->member);
+	const uint32_t self = member_own_number(l->netd->member);
 	struct volume_copy *own;
 	struct volume_value v;
 
 	if (!obj || !order_still_holds(l, obj))
 		return;
-	v = *volume_of(obj);
+	v = *volume_value_of(obj);
 	own = v.owner.node == self ? &v.owner : &v.mirror;
 	if (v.phase == VOLUME_DELETING)
 		v.owner.report = (struct volume_report){0};
 	if (l->step == VOLUME_ERASE)
-		volume_forget(&v, self);
+		volume_forget_node(&v, self);
 	else
 		own->bytes = v.bytes;
 	if (l->step == VOLUME_CREATE)
 		own->generation = own->reattached = own->report.failed = 0;
-	volume_propose(l, obj, &v);
+	volume_propose_change(l, obj, &v);
 }
 
 /* The copies do not connect while their sizes differ, so a growth that the owner cannot make must not stay pending. */
@@ -182,12 +184,12 @@ static void withdraw_growth(struct volume_local *l)
 
 	if (!obj || obj->version != l->version)
 		return;
-	v = *volume_of(obj);
+	v = *volume_value_of(obj);
 	v.bytes = v.owner.bytes;
 	if (v.mirror.bytes > v.bytes) /* it was created during the growth */
 		volume_recreate_mirror(&v);
 	clear_failure(l);
-	volume_propose(l, obj, &v);
+	volume_propose_change(l, obj, &v);
 }
 
 static void on_failure(struct volume_local *l, const struct spawn_result *result)
@@ -195,12 +197,12 @@ static void on_failure(struct volume_local *l, const struct spawn_result *result
 	const bool is_damaged = result->status == VOLUME_EXIT_DAMAGED;
 
 	if (is_damaged)
-		volume_set_damage(l, volume_failure(result));
+		volume_set_damage(l, volume_failure_text(result));
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH) /* a damaged copy may have been attached */
 		l->report.failed = is_damaged ? COPY_WORKS : COPY_FAILED;
 	if (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK)
 		l->report.failed = COPY_FAILED;
-	volume_step_failed(l, volume_failure(result));
+	volume_on_step_failed(l, volume_failure_text(result));
 	if (result->status == VOLUME_EXIT_UNGROWN)
 		withdraw_growth(l);
 }
@@ -222,7 +224,7 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	l->tried |= l->step == VOLUME_TRY_MOUNT;
 	l->activity = VOLUME_IDLE;
 	if (l->step == VOLUME_TRY_MOUNT && *result->output) {
-		log_warn("volume %s: %s", l->name, volume_failure(result));
+		log_warn("volume %s: %s", l->name, volume_failure_text(result));
 		l->fsck_ms = (uint64_t)realtime_ms();
 		volume_watch_stop(l);
 	}
@@ -231,10 +233,10 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	volumes_wake(0);
 }
 
-struct volume_order volume_order_of(const struct volume_local *l, const struct volume_value *v,
-				    enum volume_step step)
+struct volume_order volume_order_for_node(const struct volume_local *l, const struct volume_value *v,
+					  enum volume_step step)
 {
-	const struct volume_copy *own = v ? volume_copy_on(v, member_self(l->netd->member)) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_number(l->netd->member)) : NULL;
 	struct volume_order o = {.id = l->id, .step = step, .number = l->number, .ends = l->session.ends};
 
 	strcpy(o.name, l->name);
@@ -262,7 +264,8 @@ struct volume_order volume_order_of(const struct volume_local *l, const struct v
 	return o;
 }
 
-int volume_spawn(struct netd *n, const struct volume_order *order, struct spawn how, struct child **child)
+int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn how,
+			struct child **child)
 {
 	_close_ int fd = memfd_create("order", MFD_CLOEXEC);
 
@@ -284,13 +287,14 @@ static void run(struct volume_local *l, const struct volume_order *order)
 	l->activity = VOLUME_RUNS;
 	snprintf(why, sizeof(why), "cannot run ssi-volume: %s", strerror(-err));
 	if (err)
-		volume_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
+		volume_on_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
 }
 
 static void prepare_run(struct volume_local *l, const struct volume_value *v, const struct volume_facts *f)
 {
 	if (f->drbd.disk == DRBD_DISKLESS)
-		volume_disk_failed(l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
+		volume_mark_disk_failed(
+			l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
 	if (l->step == VOLUME_EVICT && f->mounted)
 		volume_kill_user(l, f, "this node no longer has the current copy");
 	if (l->step == VOLUME_DETACH)
@@ -307,7 +311,7 @@ static void prepare_run(struct volume_local *l, const struct volume_value *v, co
 		l->isolated = false;
 }
 
-bool volume_begin(struct volume_local *l, enum volume_step step, const struct volume_facts *f)
+bool volume_begin_step(struct volume_local *l, enum volume_step step, const struct volume_facts *f)
 {
 	const struct kddm_object *obj = volume_record(l);
 	const uint64_t now = uv_now(l->netd->loop);
@@ -326,13 +330,13 @@ bool volume_begin(struct volume_local *l, enum volume_step step, const struct vo
 	l->version = obj ? obj->version : 0;
 	log_debug("volume %s: step %d", l->name, step);
 	if (step == VOLUME_PAIR) {
-		volume_session_offer(l, volume_of(obj));
+		volume_session_offer(l, volume_value_of(obj));
 	} else if (step >= VOLUME_GO_ALONE) {
 		change_record(l, obj, f);
 	} else {
-		l->order = volume_order_of(l, volume_of(obj), step);
-		l->order.consents = obj && volume_may_consent(volume_of(obj), f);
-		prepare_run(l, volume_of(obj), f);
+		l->order = volume_order_for_node(l, volume_value_of(obj), step);
+		l->order.consents = obj && volume_may_consent(volume_value_of(obj), f);
+		prepare_run(l, volume_value_of(obj), f);
 		run(l, &l->order);
 	}
 	return true;

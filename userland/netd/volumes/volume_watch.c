@@ -28,13 +28,13 @@ static void on_watcher_exit(void *arg, const struct spawn_result *result)
 
 static void start_watcher(struct volume_local *l, const struct volume_value *v, uint64_t now)
 {
-	struct volume_order order = volume_order_of(l, v, VOLUME_WATCH);
+	struct volume_order order = volume_order_for_node(l, v, VOLUME_WATCH);
 	int err;
 
 	l->watch.started_ms = now;
 	l->watch.bytes = order.bytes = order.bytes_before;
-	err = volume_spawn(l->netd, &order, (struct spawn){.done = on_watcher_exit, .arg = l},
-			   &l->watch.watcher);
+	err = volume_spawn_helper(l->netd, &order, (struct spawn){.done = on_watcher_exit, .arg = l},
+				  &l->watch.watcher);
 	if (err)
 		log_err("volume %s: cannot run ssi-volume: %s", l->name, strerror(-err));
 }
@@ -108,7 +108,7 @@ static void sample_disks(struct volume_local *l, uint64_t now)
 
 void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached)
 {
-	const struct volume_copy *own = v ? volume_copy_on(v, member_self(l->netd->member)) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_number(l->netd->member)) : NULL;
 	const uint64_t now = uv_now(l->netd->loop);
 	struct volume_watch *w = &l->watch;
 
@@ -131,7 +131,7 @@ void volume_watch_update(struct volume_local *l, const struct volume_value *v, b
 }
 
 /* The devices of a copy are known only from its first evidence. */
-bool volume_hangs(const struct volume_local *l)
+bool volume_disk_hangs(const struct volume_local *l)
 {
 	const uint64_t now = uv_now(l->netd->loop);
 
@@ -144,5 +144,5 @@ enum volume_health volume_health(const struct volume_local *l, const struct volu
 {
 	if (*l->damage || (own && own->report.failed == COPY_DAMAGED))
 		return HEALTH_DAMAGED;
-	return volume_hangs(l) ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
+	return volume_disk_hangs(l) ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
 }

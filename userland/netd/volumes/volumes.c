@@ -35,12 +35,12 @@ const struct kddm_object *volume_record(const struct volume_local *l)
 {
 	const struct kddm_object *obj = volume_find(&l->netd->sets, l->name);
 
-	return obj && volume_of(obj)->id == l->id && member_self(l->netd->member) ? obj : NULL;
+	return obj && volume_value_of(obj)->id == l->id && member_own_number(l->netd->member) ? obj : NULL;
 }
 
 bool volume_move(struct netd *n, const struct volume_value *v, struct move_value *m)
 {
-	return v && volume_user_node(&n->sets, v) && objects_move(&n->sets, v->app, m, NULL);
+	return v && volume_user_node(&n->sets, v) && objects_read_move(&n->sets, v->app, m, NULL);
 }
 
 static void add_migration(const struct volume_local *l, const struct volume_value *v, struct volume_facts *f)
@@ -53,10 +53,10 @@ static void add_migration(const struct volume_local *l, const struct volume_valu
 		return;
 	if (m.src == f->self && m.step == MOVE_PREPARED)
 		f->target = m.dst;
-	if (m.src == f->self && (m.step > MOVE_PREPARED || state == SUPERVISOR_FROZEN))
+	if (m.src == f->self && (m.step > MOVE_PREPARED || state == SUPERVISOR_DUMPED))
 		f->migration = VOLUME_LEAVES;
 	if (m.dst == f->self && (m.step > MOVE_PREPARED || l->arrival == m.id) &&
-	    !volume_app_runs(l->netd, v->app))
+	    !volume_app_is_running(l->netd, v->app))
 		f->migration = VOLUME_ARRIVES;
 }
 
@@ -84,7 +84,7 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 				    const struct drbd_state *drbd)
 {
 	struct netd *n = l->netd;
-	struct volume_facts f = {.self = member_self(n->member), .offer = l->session.offer};
+	struct volume_facts f = {.self = member_own_number(n->member), .offer = l->session.offer};
 
 	if (configured_id(l->number)) {
 		f.drbd = *drbd;
@@ -92,10 +92,10 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 	}
 	add_local_facts(l, &f);
 	if (v) {
-		f.health = volume_health(l, volume_copy_on(v, f.self));
+		f.health = volume_health(l, volume_copy_on_node(v, f.self));
 		f.doubtful = volume_is_doubtful(n, v);
 		f.user = volume_user_node(&n->sets, v);
-		f.other_up = member_alive(n->member, volume_other_node(v, f.self));
+		f.other_up = member_node_is_alive(n->member, volume_other_node(v, f.self));
 		f.other_is_0_3 = volume_node_is_0_3(n, volume_other_node(v, f.self));
 		f.compared = !memcmp(&l->compared, &v->verification, sizeof(l->compared));
 		add_migration(l, v, &f);
@@ -106,17 +106,17 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 /* A join replays the history of the tables. */
 static bool tables_are_current(struct netd *n)
 {
-	return n && apps_settled(n) && member_status(n->member) >= MEMBER_LIVE;
+	return n && apps_are_settled(n) && member_status(n->member) >= MEMBER_LIVE;
 }
 
-bool volumes_any_mounted(struct netd *n)
+bool volumes_any_is_mounted(struct netd *n)
 {
 	const struct kddm_object *obj;
 	struct volume_facts f;
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		if (volume_local(volume_of(obj), &f) && f.mounted)
+		if (volume_local(volume_value_of(obj), &f) && f.mounted)
 			return true;
 	}
 	return false;
@@ -128,9 +128,9 @@ bool volumes_any_comparing(void)
 
 	kddm_for_each(volumes.netd->sets.volumes, obj)
 	{
-		const struct volume_value *v = volume_of(obj);
+		const struct volume_value *v = volume_value_of(obj);
 
-		if (v->owner.node == member_self(volumes.netd->member) && v->verification.cause &&
+		if (v->owner.node == member_own_number(volumes.netd->member) && v->verification.cause &&
 		    v->phase == VOLUME_MIRRORED && !volume_node_is_0_3(volumes.netd, v->mirror.node))
 			return true;
 	}
@@ -165,16 +165,16 @@ static struct volume_local *reset_local(struct netd *n, uint32_t number, uint64_
 /* The device of an earlier volume with the same number is removed first. */
 static void add_local(struct netd *n, const struct kddm_object *obj)
 {
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 	struct volume_local *l = volumes.locals[v->number - VOLUME_FIRST];
-	const uint32_t self = member_self(n->member);
+	const uint32_t self = member_own_number(n->member);
 
-	if ((volume_copy_on(v, self) || volume_is_former(v, self)) &&
+	if ((volume_copy_on_node(v, self) || volume_is_former_copy(v, self)) &&
 	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !l->publishes && !l->watch.watcher &&
 		    !configured_id(v->number))))
 		l = reset_local(n, v->number, v->id);
 	if (l && l->id == v->id)
-		objects_name(obj, l->name);
+		objects_key_to_name(obj, l->name);
 }
 
 static void check_predecessor(struct volume_local *l)
@@ -187,18 +187,18 @@ static void check_predecessor(struct volume_local *l)
 
 static void act(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
 {
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 
-	if (volume_begin(l, volume_next_step(v, f), f) || !v)
+	if (volume_begin_step(l, volume_next_step(v, f), f) || !v)
 		return;
-	if (volume_is_former(v, f->self))
+	if (volume_is_former_copy(v, f->self))
 		volume_publish_erase_error(l, obj);
 	if (v->owner.node != f->self)
 		l->report.used_percent = 0;
-	if (!volume_copy_on(v, f->self) || f->migration || volume_publish(l, obj, f))
+	if (!volume_copy_on_node(v, f->self) || f->migration || volume_publish_report(l, obj, f))
 		return;
 	if (v->owner.node == f->self && !f->target) {
-		volume_measure(l, v);
+		volume_measure_usage(l, v);
 		volume_repair(l, v);
 	}
 }
@@ -212,18 +212,18 @@ static bool changes_devices(const struct volume_local *l)
 static void examine(struct volume_local *l, const struct drbd_state *drbd)
 {
 	const struct kddm_object *obj = volume_record(l);
-	const struct volume_value *v = volume_of(obj);
+	const struct volume_value *v = volume_value_of(obj);
 	const bool is_attached = drbd->disk > DRBD_DISKLESS && configured_id(l->number) == l->id &&
 				 !changes_devices(l);
 	struct volume_facts f;
 
 	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
-		volume_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
+		volume_mark_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
 	if (is_attached)
 		volume_session_adopt(l);
 	volume_watch_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
-	if (v && volume_copy_on(v, f.self))
+	if (v && volume_copy_on_node(v, f.self))
 		volume_publish_fault(l, obj, &f);
 	if (l->watch.evidence.is_aborted && l->watch.evidence.mounted && f.mounted &&
 	    l->activity == VOLUME_IDLE)
@@ -289,7 +289,7 @@ void volumes_wake(uint64_t ms)
 
 static void on_change(void *arg)
 {
-	if (volumes.any_local || kddm_count(((struct netd *)arg)->sets.volumes))
+	if (volumes.any_local || kddm_count_objects(((struct netd *)arg)->sets.volumes))
 		volumes_wake(0);
 }
 
@@ -327,7 +327,7 @@ int volumes_start(struct netd *n)
 			if (configured_id(number))
 				reset_local(n, number, configured_id(number));
 	for (size_t i = 0; i < sizeof(sets) / sizeof(*sets); i++)
-		err = err ?: kddm_link(sets[i], &linker, n);
+		err = err ?: kddm_add_observer(sets[i], &linker, n);
 	volume_report_start(n);
 	volume_cmd_start(n);
 	return err ?: volume_session_start(n) ?: volume_place_start(n) ?: volume_revert_start(n);

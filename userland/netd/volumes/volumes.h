@@ -19,8 +19,8 @@ void volumes_stop(void);
 /* ---- starts and migrations ---- */
 
 /* Return the name of the application's volume and its mount point, or NULL. */
-const char *volumes_name(struct netd *n, const char *app);
-const char *volumes_place(struct netd *n, const char *app);
+const char *volumes_name_of_app(struct netd *n, const char *app);
+const char *volumes_mount_point_of_app(struct netd *n, const char *app);
 
 enum volume_need {
 	VOLUME_TO_START,   /* claimed, writable on this node, and not mounted */
@@ -31,14 +31,15 @@ enum volume_need {
 /* `error` is NULL or a borrowed answer_error(). */
 typedef void volumes_ready_fn(void *arg, json_t *error);
 /* Returns false if there is nothing to wait for. Otherwise calls `done` later, unless netd shuts down. */
-bool volumes_await(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done, void *arg);
+bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need, volumes_ready_fn *done,
+			 void *arg);
 
 /* Lets the target split the mirror, because the source of the migration `id` has finished writing. */
-void volumes_split(struct netd *n, const char *app, uint64_t id);
+void volumes_allow_mirror_split(struct netd *n, const char *app, uint64_t id);
 
 /* These add the volume to the switchover of a migration, and to its reversal. They return 0 or -errno. */
 int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
-int volumes_take_back(struct kddm_batch *b, struct netd *n, const char *app);
+int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *app);
 
 /* ---- placement ---- */
 
@@ -54,12 +55,12 @@ bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t no
 /* ---- reports ---- */
 
 /* Returns the rows of `netctl volumes`. */
-json_t *volumes_json(struct netd *n);
-void volumes_problems(struct netd *n, json_t *list);
+json_t *volumes_to_json(struct netd *n);
+void volumes_list_problems(struct netd *n, json_t *list);
 /* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
 json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target);
 /* Returns true if this node has a volume mounted. */
-bool volumes_any_mounted(struct netd *n);
+bool volumes_any_is_mounted(struct netd *n);
 /* Fails the request and returns true if a volume depends on `node`. */
 bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
 

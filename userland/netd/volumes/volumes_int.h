@@ -95,14 +95,15 @@ bool volume_move(struct netd *n, const struct volume_value *v, struct move_value
 void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached);
 /* Ends the watcher. The next one examines the copy again. */
 void volume_watch_stop(struct volume_local *l);
-bool volume_hangs(const struct volume_local *l);
+bool volume_disk_hangs(const struct volume_local *l);
 enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own);
 void volume_set_damage(struct volume_local *l, const char *why);
 
 /* ---- volume_publish.c ---- */
 
 /* Returns true if it has proposed a change to the record. */
-bool volume_publish(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f);
+bool volume_publish_report(struct volume_local *l, const struct kddm_object *obj,
+			   const struct volume_facts *f);
 /* Also works while a step or a migration is in progress, which may be waiting for the same disk. */
 void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj,
 			  const struct volume_facts *f);
@@ -110,25 +111,27 @@ void volume_publish_erase_error(struct volume_local *l, const struct kddm_object
 
 /* ---- volume_steps.c ---- */
 
-struct volume_order volume_order_of(const struct volume_local *l, const struct volume_value *v,
-				    enum volume_step step);
+struct volume_order volume_order_for_node(const struct volume_local *l, const struct volume_value *v,
+					  enum volume_step step);
 /* Starts ssi-volume with an order in memory, outside the sequence of steps. Returns 0 or -errno. */
 struct spawn;
-int volume_spawn(struct netd *n, const struct volume_order *order, struct spawn how, struct child **child);
+int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn how,
+			struct child **child);
 /* Makes the copy count as failed, so that it is detached and attached again. */
-void volume_disk_failed(struct volume_local *l, const char *why);
+void volume_mark_disk_failed(struct volume_local *l, const char *why);
 /* Returns the locked order file, or -errno while ssi-volume runs. */
 int volume_lock(uint32_t number);
 /* Returns false if the step has failed too recently. */
-bool volume_begin(struct volume_local *l, enum volume_step step, const struct volume_facts *f);
+bool volume_begin_step(struct volume_local *l, enum volume_step step, const struct volume_facts *f);
 /* Ends the step without success. `why` is NULL for a momentary obstacle, which is not reported. */
-void volume_step_failed(struct volume_local *l, const char *why);
-void volume_propose(struct volume_local *l, const struct kddm_object *obj, const struct volume_value *v);
-void volume_submit(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
-		   kddm_done_fn *done, void *arg);
+void volume_on_step_failed(struct volume_local *l, const char *why);
+void volume_propose_change(struct volume_local *l, const struct kddm_object *obj,
+			   const struct volume_value *v);
+void volume_submit_change(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
+			  kddm_done_fn *done, void *arg);
 /* Returns the first line of ssi-volume's output as printable text, which is valid until the next call. */
 struct spawn_result;
-const char *volume_failure(const struct spawn_result *result);
+const char *volume_failure_text(const struct spawn_result *result);
 
 /* ---- volume_session.c ---- */
 
@@ -143,11 +146,11 @@ uint64_t volume_random_id(void);
 
 /* ---- volume_apps.c ---- */
 
-bool volume_app_runs(struct netd *n, const char *app);
+bool volume_app_is_running(struct netd *n, const char *app);
 void volume_waiters_check(struct netd *n);
 /* Kills the application that has mounted the copy, unless a migration has made sure that it never runs. */
 void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why);
-void volume_measure(struct volume_local *l, const struct volume_value *v);
+void volume_measure_usage(struct volume_local *l, const struct volume_value *v);
 
 /* ---- volume_place.c ---- */
 
@@ -174,7 +177,7 @@ static inline uint64_t volume_generation(struct netd *n)
 {
 	struct member_cluster cluster;
 
-	member_cluster(n->member, &cluster);
+	member_describe_cluster(n->member, &cluster);
 	return cluster.generation;
 }
 
@@ -189,9 +192,9 @@ static inline bool volume_node_is_0_3(struct netd *n, uint32_t node)
 	return node && !member_has_level(n->member, node, LEVEL_0_4);
 }
 
-static inline bool volume_copy_usable(struct netd *n, const struct volume_copy *c)
+static inline bool volume_copy_is_usable(struct netd *n, const struct volume_copy *c)
 {
-	return c->node && member_alive(n->member, c->node) && !c->report.failed;
+	return c->node && member_node_is_alive(n->member, c->node) && !c->report.failed;
 }
 
 #endif

@@ -21,14 +21,14 @@ static int exit_status, left_ms; /* a negative time means no limit */
 
 bool aftermath_is_running(void)
 {
-	return step != AFTERMATH_NONE && run.space.init > 0;
+	return step != AFTERMATH_NONE && run.ns.init > 0;
 }
 
 int aftermath_signal(int sig)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	/* Before the aftermath, the caller signals the main process. A forking daemon can outlive ssi-init. */
-	const pid_t main_pid = step == AFTERMATH_NONE ? space_host_pid(pids, lifecycle_main_pid()) : 0;
+	const pid_t main_pid = step == AFTERMATH_NONE ? app_ns_host_pid(pids, lifecycle_main_pid()) : 0;
 
 	for (pid_t *p = pids; p && *p; p++)
 		if (*p != run.pid && *p != main_pid)
@@ -42,7 +42,7 @@ static void finish(const char *failure)
 		run_say("warning: %s", failure);
 	loop_timer(&poll_timer, -1);
 	step = AFTERMATH_NONE;
-	if (run.space.init > 0)
+	if (run.ns.init > 0)
 		app_ended(exit_status ?: lifecycle_stop_timed_out() ? SIGKILL : 0);
 }
 
@@ -69,14 +69,14 @@ static void run_commands(void)
 /* Time during which the application is fenced does not count. */
 static void on_poll(struct timer *t)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
-	if (run.space.init <= 0)
+	if (run.ns.init <= 0)
 		return;
 	loop_timer(t, POLL_MS);
 	if (step == AFTERMATH_KILLS)
 		aftermath_signal(SIGKILL);
-	if (cgroup_is_fenced(run.space.cgroup))
+	if (cgroup_is_fenced(run.ns.cgroup))
 		return;
 	if (step != AFTERMATH_COMMANDS && !*pids && !hooks_running()) {
 		run_commands();

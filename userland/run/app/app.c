@@ -113,7 +113,7 @@ void app_init_pass_privileges(const struct run_opts *o)
 static void pass_main_question(void)
 {
 	unsetenv(INIT_ASKS_MAIN);
-	if (lifecycle_is_notify() && !run.space.nested)
+	if (lifecycle_is_notify() && !run.ns.nested)
 		setenv(INIT_ASKS_MAIN, "", 1);
 }
 
@@ -183,7 +183,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	char **argv = app_init_argv(o, o->cmd);
 	int null;
 
-	if (getpid() != (run.space.nested ? 1 : ROOT_PID) || n_fds < 3 || !argv)
+	if (getpid() != (run.ns.nested ? 1 : ROOT_PID) || n_fds < 3 || !argv)
 		return RUN_EXIT;
 	setsid();
 	prctl(PR_SET_PDEATHSIG, 0);
@@ -195,7 +195,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	data_gate_import(blob + 1);
 	if (*blob == '0' && (null = open("/dev/null", O_RDONLY)) >= 0)
 		dup2(null, 0);
-	if (run.space.nested && prepare_nested(o) < 0)
+	if (run.ns.nested && prepare_nested(o) < 0)
 		return RUN_EXIT;
 	close_range(3, ~0U, 0);
 	for (size_t i = 0; run_ignored[i]; i++)
@@ -235,8 +235,8 @@ int app_prepare(void)
 	_close_ int watcher = -1;
 	int err;
 
-	if (run.space.init > 0)
-		return space_set_up(&run.space) ?: limits_update();
+	if (run.ns.init > 0)
+		return app_ns_set_up(&run.ns) ?: limits_update();
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
 	err = app_image_claim() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
@@ -246,34 +246,34 @@ int app_prepare(void)
 		(struct app_volume){volume_option_name(&run.opts),
 				    run.opts.image ? APP_VOLUME_OF_IMAGE : volume_option_place(&run.opts),
 				    run.opts.uid, run.opts.gid};
-	run.space.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
-	run.space.nested = run.opts.image && image_root.nested;
-	run.space.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
-	run.space.ended = app_child_ended;
-	run.space.lost = app_lost;
-	run.space.terms.stop_ms = lifecycle_stop_ms();
-	run.space.terms.supervisor_stops = lifecycle_has_stop();
-	limits_get(run.space.terms.limits);
+	run.ns.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
+	run.ns.nested = run.opts.image && image_root.nested;
+	run.ns.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
+	run.ns.ended = app_child_ended;
+	run.ns.lost = app_lost;
+	run.ns.terms.stop_ms = lifecycle_stop_ms();
+	run.ns.terms.supervisor_stops = lifecycle_has_stop();
+	limits_get(run.ns.terms.limits);
 	watcher = tmpwatch_hold();
-	err = space_open(&run.space, run.opts.name, !run.opts.ipc_host) ?: limits_update();
+	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update();
 	if (err < 0)
-		space_close(&run.space);
+		app_ns_destroy(&run.ns);
 	return err;
 }
 
 void app_set_pids(const pid_t *pids)
 {
-	run.pid = space_host_pid(pids, run.space.nested ? 1 : ROOT_PID);
-	run.main_pid = run.space.nested || lifecycle_is_forking() || lifecycle_main_pid() != MAIN_PID
+	run.pid = app_ns_host_pid(pids, run.ns.nested ? 1 : ROOT_PID);
+	run.main_pid = run.ns.nested || lifecycle_is_forking() || lifecycle_main_pid() != MAIN_PID
 			       ? run.pid
-			       : space_host_pid(pids, MAIN_PID);
-	if (run.space.nested && run.pid)
-		space_set_first(&run.space, run.pid);
+			       : app_ns_host_pid(pids, MAIN_PID);
+	if (run.ns.nested && run.pid)
+		app_ns_set_first(&run.ns, run.pid);
 }
 
 void app_find_pids(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
 	app_set_pids(pids);
 }
@@ -302,9 +302,10 @@ static pid_t start_first(const int stdio[3])
 		return -errno;
 	mounted = ends[0];
 	data_gate_export(blob + 1);
-	pid = space_run(&run.space, root_main, blob, (int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4, 0);
+	pid = app_ns_run_function(&run.ns, root_main, blob, (int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4,
+				  0);
 	close(ends[1]);
-	if (run.space.nested)
+	if (run.ns.nested)
 		TEMP_FAILURE_RETRY(read(mounted, &(char){0}, 1));
 	return pid;
 }
@@ -330,7 +331,7 @@ int app_start(void)
 			close(child[i]);
 	if (err < 0)
 		return err;
-	run.space.first = err;
+	run.ns.first = err;
 	node_mark_packaged_data();
 	app_find_pids();
 	run.state = RUN_RUNNING;
@@ -367,18 +368,18 @@ static int replaced_signal; /* the signal for which PID 1 was killed, or 0 */
 
 int app_signal_program(int sig, bool group)
 {
-	pid_t pid = run.space.nested ? run.space.first : lifecycle_main_pid();
-	int instead = run.space.nested ? pid_one_replacement(run.main_pid, sig) : 0;
+	pid_t pid = run.ns.nested ? run.ns.first : lifecycle_main_pid();
+	int instead = run.ns.nested ? pid_one_replacement(run.main_pid, sig) : 0;
 
 	if (aftermath_is_running())
 		return aftermath_signal(sig);
 	if (sig == SIGKILL && lifecycle_is_forking()) { /* the daemon may not be known yet */
-		space_kill(&run.space, pid, sig);
+		app_ns_kill_process(&run.ns, pid, sig);
 		pid = ROOT_PID;
 	}
 	if (instead == SIGKILL && !replaced_signal)
 		replaced_signal = sig;
-	return space_kill(&run.space, group ? -pid : pid, instead ?: sig);
+	return app_ns_kill_process(&run.ns, group ? -pid : pid, instead ?: sig);
 }
 
 void app_terminate(void)
@@ -507,7 +508,7 @@ static void exit_like_app(void)
  */
 static bool killed_frozen(void)
 {
-	return run.state == RUN_FROZEN && !run.opts.supervisor && !run.opts.detach &&
+	return run.state == RUN_DUMPED && !run.opts.supervisor && !run.opts.detach &&
 	       !run.migration->is_checkpoint();
 }
 
@@ -515,7 +516,7 @@ static bool killed_frozen(void)
 void app_ended(int status)
 {
 	json_t *event = json_pack("{ss ss}", "kind", "exited", "state", "exited");
-	const bool was_frozen = run.state == RUN_FROZEN ||
+	const bool was_frozen = run.state == RUN_DUMPED ||
 				run.state == RUN_RESTORED; /* its files may be migrating */
 
 	/*
@@ -533,7 +534,7 @@ void app_ended(int status)
 	}
 	run.state = killed_frozen() ? RUN_KILLED : RUN_EXITED;
 	notice_forget();
-	space_close(&run.space);
+	app_ns_destroy(&run.ns);
 	if (run.state == RUN_EXITED && !was_frozen)
 		node_clean_up();
 	supervisor_event(event);
@@ -549,9 +550,9 @@ void app_killed_here(void)
 	relay_finish(run.exit_status, exit_like_app);
 }
 
-void app_lost(struct space *s)
+void app_lost(struct app_namespaces *s)
 {
-	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN ||
+	if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER || run.state == RUN_DUMPED ||
 	    run.state == RUN_RESTORED) {
 		run_say("%s was killed together with its namespaces", run.opts.name);
 		app_ended(SIGKILL);
@@ -564,7 +565,7 @@ void app_lost(struct space *s)
  */
 static int count_daemonized(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	int n = 0;
 
 	for (pid_t *p = pids; p && *p; p++) {
@@ -597,9 +598,9 @@ static int adjust_exit_status(int status)
 	return status ?: RUN_EXIT << 8;
 }
 
-void app_child_ended(struct space *s, pid_t pid, int status)
+void app_child_ended(struct app_namespaces *s, pid_t pid, int status)
 {
-	if (health_child_ended(pid, status) || hooks_child_ended(pid, status) || pid != run.space.first)
+	if (health_child_ended(pid, status) || hooks_child_ended(pid, status) || pid != run.ns.first)
 		return;
 	notify_drain();
 	status = run.state == RUN_RESTORED ? status : lifecycle_ended(status);
@@ -607,6 +608,6 @@ void app_child_ended(struct space *s, pid_t pid, int status)
 		status = replaced_signal;
 	if (run.state == RUN_RESTORED)
 		run.migration->ended_early(status);
-	else if (run.state == RUN_RUNNING || run.state == RUN_PAUSED || run.state == RUN_FROZEN)
+	else if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER || run.state == RUN_DUMPED)
 		aftermath_begin(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
 }

@@ -181,8 +181,8 @@ static int set_up_sandbox(char error[CKPT_ERROR_MAX])
 static int mount_in_child(int report)
 {
 	char error[CKPT_ERROR_MAX] = "cannot enter the application's namespaces";
-	const pid_t waiting = run.space.nested ? run.space.first : 0; /* see start_at_data.c */
-	_close_ int init = pidfd_open(run.space.init, 0);
+	const pid_t waiting = run.ns.nested ? run.ns.first : 0; /* see start_at_data.c */
+	_close_ int init = pidfd_open(run.ns.init, 0);
 
 	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 && root_prepare(error) == 0 &&
 	    root_mount(error) == 0 && set_up_sandbox(error) == 0 &&

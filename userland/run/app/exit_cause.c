@@ -64,8 +64,8 @@ static bool was_out_of_memory(void)
 {
 	char dir[1200];
 
-	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
-	if (*run.space.cgroup && cgroup_shows(dir, "memory.events", "oom_kill "))
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.ns.cgroup);
+	if (*run.ns.cgroup && cgroup_shows(dir, "memory.events", "oom_kill "))
 		return !cgroup_shows(dir, "memory.events", "oom_kill 0\n");
 	return kernel_log_has_oom();
 }

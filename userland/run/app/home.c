@@ -53,7 +53,7 @@ static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed}
 /* ---- Making the home node's UNIX sockets visible to the application ---- */
 
 /*
- * A space_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
+ * A app_ns_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
  * new list of the home node's listeners. `blob` has EARLY or a space, and then the rules of the sandbox.
  */
 static int update_names(const char *blob, const int *fds, int n)
@@ -63,7 +63,7 @@ static int update_names(const char *blob, const int *fds, int n)
 	setsid();
 	dup2(fds[0], 2);
 	sandbox_select(blob + 1);
-	err = n > 2 ? home_names_renew(run.opts.name, fds[2], ckpt_data_real(run.opts.data))
+	err = n > 2 ? home_names_renew(run.opts.name, fds[2], ckpt_data_resolve_path(run.opts.data))
 		    : home_names_repair(run.opts.name, *blob == EARLY);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
@@ -97,15 +97,15 @@ static void request_update(enum update kind)
 	due = kind > due ? kind : due;
 	if (!due || worker.fd >= 0)
 		return;
-	/* space_run() waits for a process of normal priority, which must not delay the end of the freeze. */
-	if (run.state == RUN_FROZEN || run.state == RUN_RESTORED || cgroup_is_fenced(run.space.cgroup) ||
+	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
+	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED || cgroup_is_fenced(run.ns.cgroup) ||
 	    asprintf(&blob, "%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "") < 0 ||
 	    pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}
-	space_run(&run.space, update_names, blob, (const int[]){2, done[1], new_list}, new_list < 0 ? 2 : 3,
-		  SPACE_APART);
+	app_ns_run_function(&run.ns, update_names, blob, (const int[]){2, done[1], new_list},
+			    new_list < 0 ? 2 : 3, APP_NS_APART);
 	close(done[1]);
 	close_fd(&new_list);
 	new_list = -1;
@@ -187,7 +187,7 @@ static void watch_mounts(void)
 {
 	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/mountinfo", run.space.init);
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", run.ns.init);
 	mounts.fd = open(path, O_RDONLY | O_CLOEXEC);
 	loop_watch(&mounts);
 }
@@ -201,7 +201,7 @@ static int register_with_streams(void)
 	_close_ int cgroup = -1;
 	int fd;
 
-	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.space.cgroup);
+	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
 	if (fd < 0)

@@ -25,7 +25,7 @@ static struct {
 	int output; /* a file, because a pipe would need a reader while the command runs */
 } hooks = {.output = -1};
 
-/* A space_fn. `blob` has a line of variables and the command. fds[0] receives the output, and fds[1] has the start record. */
+/* A app_ns_fn. `blob` has a line of variables and the command. fds[0] receives the output, and fds[1] has the start record. */
 static int hook_main(const char *blob, const int *fds, int n)
 {
 	const char *command = strchr(blob, '\n') + 1;
@@ -74,9 +74,9 @@ static void start_next(void)
 	hooks.worker = -ENOMEM;
 	if (record >= 0 && hooks.output >= 0 &&
 	    asprintf(&blob, "%s\n%s", hooks.variables, json_string_value(command) ?: "") >= 0)
-		hooks.worker =
-			space_run(&run.space, hook_main, blob, (int[]){hooks.output, record}, 2,
-				  SPACE_APART | (strcmp(hooks.option, "post-stop") ? SPACE_BESIDE : 0));
+		hooks.worker = app_ns_run_function(
+			&run.ns, hook_main, blob, (int[]){hooks.output, record}, 2,
+			APP_NS_APART | (strcmp(hooks.option, "post-stop") ? APP_NS_BESIDE : 0));
 	if (hooks.worker < 0)
 		finish(strerror(-hooks.worker));
 }
@@ -110,7 +110,7 @@ void hooks_cancel(const char *why)
 {
 	if (!hooks.option)
 		return;
-	space_kill(&run.space, hooks.worker, SIGTERM);
+	app_ns_kill_process(&run.ns, hooks.worker, SIGTERM);
 	show_output();
 	finish(why);
 }

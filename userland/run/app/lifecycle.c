@@ -103,7 +103,7 @@ bool lifecycle_stop_timed_out(void)
 
 pid_t lifecycle_main_pid(void)
 {
-	return run.space.nested ? 1 : daemon_pid ?: MAIN_PID;
+	return run.ns.nested ? 1 : daemon_pid ?: MAIN_PID;
 }
 
 static const char *main_variable(void)
@@ -145,7 +145,7 @@ static void set_stage(enum stage next)
 /* A command cannot run while the application is frozen or CRIU works on it. */
 static bool is_available(void)
 {
-	return run.state == RUN_RUNNING && !run.migration->is_busy() && !cgroup_is_fenced(run.space.cgroup);
+	return run.state == RUN_RUNNING && !run.migration->is_busy() && !cgroup_is_fenced(run.ns.cgroup);
 }
 
 static void fail_start(const char *why)
@@ -185,7 +185,7 @@ int lifecycle_signal_others(void)
 /* Just after the start, ssi-init may not have created the program's process yet. */
 static void deliver_stop_signal(struct timer *t)
 {
-	if (run.state == RUN_MOVED || run.space.init <= 0 || aftermath_is_running())
+	if (run.state == RUN_MOVED || run.ns.init <= 0 || aftermath_is_running())
 		return;
 	if (app_signal_program(stop_signal(), false) == -ESRCH)
 		loop_timer(t, RETRY_MS);
@@ -197,7 +197,7 @@ static void send_stop_signal(const char *failure)
 {
 	static struct timer delivery = {.fn = deliver_stop_signal};
 
-	if (failure && run.state == RUN_RUNNING && run.space.init > 0)
+	if (failure && run.state == RUN_RUNNING && run.ns.init > 0)
 		run_say("warning: %s", failure);
 	if (aftermath_is_running())
 		return;
@@ -249,7 +249,7 @@ static void on_tick(struct timer *t)
 {
 	if (run.state == RUN_MOVED || run.state == RUN_EXITED)
 		return;
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] || cgroup_is_fenced(run.space.cgroup))
+	if (run.state != RUN_RUNNING || run.opts.data_node[0] || cgroup_is_fenced(run.ns.cgroup))
 		loop_timer(t, TICK_MS);
 	else if (left_ms > TICK_MS)
 		set_timeout(left_ms - TICK_MS);
@@ -277,11 +277,11 @@ void lifecycle_begin(void)
 static void kill_if_stuck(struct timer *t)
 {
 	loop_timer(t, FENCED_MS);
-	if (!cgroup_is_fenced(run.space.cgroup) || !manager_stops())
+	if (!cgroup_is_fenced(run.ns.cgroup) || !manager_stops())
 		return;
 	run_say("%s is killed, because this machine is shutting down and has no lease", run.opts.name);
-	if (run.space.init > 0) /* ssi-init is frozen too, and could not report the exit of the program */
-		kill(run.space.init, SIGKILL);
+	if (run.ns.init > 0) /* ssi-init is frozen too, and could not report the exit of the program */
+		kill(run.ns.init, SIGKILL);
 }
 
 void lifecycle_expect_exit(void)
@@ -323,9 +323,9 @@ static void extend_timeout(long long us)
 
 static void take_main_pid(pid_t pid)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
-	if (pid <= ROOT_PID || pid == lifecycle_main_pid() || !space_host_pid(pids, pid))
+	if (pid <= ROOT_PID || pid == lifecycle_main_pid() || !app_ns_host_pid(pids, pid))
 		return;
 	daemon_pid = pid;
 	app_set_pids(pids);
@@ -333,7 +333,7 @@ static void take_main_pid(pid_t pid)
 
 static void handle_program_line(const char *line)
 {
-	if (!strncmp(line, MAIN_IS, strlen(MAIN_IS)) && !run.space.nested)
+	if (!strncmp(line, MAIN_IS, strlen(MAIN_IS)) && !run.ns.nested)
 		take_main_pid(atoi(line + strlen(MAIN_IS)));
 	else if (!strcmp(line, INIT_WHO_IS_MAIN) && run.state == RUN_RUNNING && run.pid > 0)
 		sigqueue(run.pid, INIT_MAIN_IS, (union sigval){.sival_int = daemon_pid});
@@ -379,8 +379,8 @@ int lifecycle_ended(int status)
 /* Without a handler, SIGHUP would terminate the program or have no effect. */
 static bool handles_hangup(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
-	pid_t pid = space_host_pid(pids, lifecycle_main_pid());
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	pid_t pid = app_ns_host_pid(pids, lifecycle_main_pid());
 	_procfs_ struct procfs status = procfs_open(pid ?: -1, "status");
 	unsigned long long caught = 0, blocked = 0;
 

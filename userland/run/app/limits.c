@@ -96,7 +96,7 @@ int limits_throttle(uint64_t cpu_max)
 	int err;
 
 	throttle = cpu_max < own_cpu_max() ? cpu_max : own_cpu_max();
-	err = cgroup_set_cpu_max(run.space.cgroup, throttle);
+	err = cgroup_set_cpu_max(run.ns.cgroup, throttle);
 	if (err < 0)
 		limits_unthrottle();
 	return err;
@@ -111,15 +111,15 @@ void limits_suspend_throttle(bool suspend)
 {
 	char dir[PATH_MAX];
 
-	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	if (throttle)
 		limit_write(dir, LIMIT_CPU_MAX, suspend ? LIMIT_NONE : throttle);
 }
 
 void limits_unthrottle(void)
 {
-	if (throttle && *run.space.cgroup)
-		cgroup_set_cpu_max(run.space.cgroup, own_cpu_max());
+	if (throttle && *run.ns.cgroup)
+		cgroup_set_cpu_max(run.ns.cgroup, own_cpu_max());
 	throttle = 0;
 }
 
@@ -131,16 +131,16 @@ int limits_update(void)
 		pid_t init; /* identifies the namespaces, which get a new cgroup */
 		bool raised;
 	} written;
-	bool raise = run.migration->has_images(), is_new = written.init != run.space.init;
+	bool raise = run.migration->has_images(), is_new = written.init != run.ns.init;
 	uint64_t limits[LIMITS];
 	char dir[PATH_MAX];
 
-	if (!*run.space.cgroup || (!is_new && written.raised == raise))
+	if (!*run.ns.cgroup || (!is_new && written.raised == raise))
 		return 0;
-	written.init = run.space.init;
+	written.init = run.ns.init;
 	written.raised = raise;
 	limits_get(limits);
-	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.space.cgroup);
+	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	for (enum limit i = 0; i < LIMITS; i++) {
 		int err = limits[i] == LIMIT_NONE || (i == LIMIT_CPU_MAX && throttle)
 				  ? 0

@@ -21,7 +21,7 @@ static bool is_missing;
 static bool is_wanted(void)
 {
 	return (run.opts.local_tcp == LOCAL_TCP_AUTO || run.opts.local_tcp == LOCAL_TCP_SPIN) &&
-	       run.space.cgroup_id && !is_missing;
+	       run.ns.cgroup_id && !is_missing;
 }
 
 static void send_module_cmd(uint8_t cmd)
@@ -45,7 +45,7 @@ static void send_module_cmd(uint8_t cmd)
 		return;
 	}
 	nlh = genl_message(g, cmd, 0);
-	mnl_attr_put_u64(nlh, SSI_DYNSTREAM_A_GROUP, run.space.cgroup_id);
+	mnl_attr_put_u64(nlh, SSI_DYNSTREAM_A_GROUP, run.ns.cgroup_id);
 	if (cmd == SSI_DYNSTREAM_CMD_ADD && run.opts.local_tcp == LOCAL_TCP_SPIN)
 		mnl_attr_put_u32(nlh, SSI_DYNSTREAM_A_SPIN, SPIN_US);
 	err = genl_talk(g, nlh, NULL, NULL);

@@ -216,7 +216,7 @@ static void message(struct watch *w, short revents)
 	struct ucred from;
 
 	if (inbox_recv(w->fd, &m, sizeof(m), &from) == sizeof(m) && m.magic == NOTICE_MAGIC &&
-	    m.token <= INT64_MAX && space_holds(&run.space, from.pid))
+	    m.token <= INT64_MAX && app_ns_contains_pid(&run.ns, from.pid))
 		handle_message(from.pid, &m);
 }
 
@@ -340,7 +340,7 @@ json_t *notice_export(void)
 
 void notice_import(json_t *state)
 {
-	_free_ pid_t *pids = json_array_size(state) ? space_pids(&run.space) : NULL;
+	_free_ pid_t *pids = json_array_size(state) ? app_ns_list_pids(&run.ns) : NULL;
 	json_t *o;
 	size_t i;
 
@@ -357,7 +357,7 @@ void notice_import(json_t *state)
 				"token", &token, "limit_ms", &limit) < 0 ||
 		    l.pid <= 0)
 			continue;
-		pid = space_host_pid(pids, l.pid);
+		pid = app_ns_host_pid(pids, l.pid);
 		l.pidfd = pid ? pidfd_open(pid, 0) : -1;
 		l.token = (uint64_t)token;
 		l.limit_ms = (unsigned int)limit;

@@ -49,7 +49,7 @@ void run_say(const char *fmt, ...)
 void run_end(int code)
 {
 	run.migration->ended();
-	space_close(&run.space);
+	app_ns_destroy(&run.ns);
 	app_image_release();
 	supervisor_close();
 	notify_close();

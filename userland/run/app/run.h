@@ -21,8 +21,8 @@
 enum run_state {
 	RUN_STARTING = SUPERVISOR_STARTING,
 	RUN_RUNNING = SUPERVISOR_RUNNING,
-	RUN_PAUSED = SUPERVISOR_PAUSED, /* after `netctl freeze` */
-	RUN_FROZEN = SUPERVISOR_FROZEN, /* after a dump */
+	RUN_FROZEN_BY_USER = SUPERVISOR_FROZEN_BY_USER,
+	RUN_DUMPED = SUPERVISOR_DUMPED,
 	RUN_WAITING = SUPERVISOR_WAITING,
 	RUN_RESTORED = SUPERVISOR_RESTORED,
 	RUN_MOVED = SUPERVISOR_MOVED,
@@ -30,7 +30,7 @@ enum run_state {
 	RUN_KILLED, /* killed while frozen for a migration; netd knows whether it runs elsewhere */
 };
 
-#define ROOT_PID SPACE_FIRST /* PIDs of ssi-init and CMD, unless run.space.nested */
+#define ROOT_PID APP_NS_FIRST /* PIDs of ssi-init and CMD, unless run.ns.nested */
 #define MAIN_PID 3
 
 /* Calls from this layer into migrate/, which is above it. */
@@ -53,7 +53,7 @@ struct run {
 	const struct migration_hooks *migration;
 	struct run_opts opts;
 	enum run_state state;
-	struct space space;
+	struct app_namespaces ns;
 	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; equal if CMD is nested or a forking daemon */
 	char origin[64];     /* node on which ssi-run started the application */
 	char home[64];	     /* home node; "" if not yet known or started by an older release */
@@ -111,14 +111,14 @@ void app_signals_hold(void);
 void app_signals_release(void);
 bool app_signals_held(void);
 void app_find_pids(void);
-void app_set_pids(const pid_t *pids); /* the same, with the result of space_pids() */
+void app_set_pids(const pid_t *pids); /* the same, with the result of app_ns_list_pids() */
 int app_pipes(int child[3]);	      /* creates the application's stdio; returns 0 or -errno */
 void app_ended(int status);
 void app_killed_here(void); /* in RUN_KILLED: confirms that the application is dead */
-void app_lost(struct space *s);
-/* A space_fn that becomes ssi-init for an application whose program CRIU restores as its child. */
+void app_lost(struct app_namespaces *s);
+/* A app_ns_fn that becomes ssi-init for an application whose program CRIU restores as its child. */
 int app_root_for_restore(const char *blob, const int *fds, int n_fds);
-void app_child_ended(struct space *s, pid_t pid, int status);
+void app_child_ended(struct app_namespaces *s, pid_t pid, int status);
 
 /* seccomp.c: installs the seccomp filter for this process and its descendants. */
 void calls_hide(void);

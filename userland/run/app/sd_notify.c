@@ -66,7 +66,7 @@ void notify_pass(const char *text, size_t len)
 /* The sender may be a short-lived helper that has already exited, so its UID is accepted as well. */
 static bool is_ours(const struct ucred *from)
 {
-	return space_holds(&run.space, from->pid) || from->uid == 0 || from->uid == run.opts.uid;
+	return app_ns_contains_pid(&run.ns, from->pid) || from->uid == 0 || from->uid == run.opts.uid;
 }
 
 /* Returns false if no message was queued. */

@@ -29,9 +29,9 @@ static void schedule(int64_t delay_ms)
 
 static void send_list(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list = own_sockets_list(pids, run.space.init, ckpt_data_real(run.opts.data));
+	json_t *list = own_sockets_list(pids, run.ns.init, ckpt_data_resolve_path(run.opts.data));
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);
@@ -41,7 +41,7 @@ static void send_list(void)
 static void on_timer(struct timer *t)
 {
 	int64_t began_ms = loop_now_ms(), pause_ms;
-	int err = run.state == RUN_RUNNING || run.state == RUN_PAUSED
+	int err = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER
 			  ? streams_ask(STREAMS_SERVES, run.opts.name, 0, NULL, 0, NULL)
 			  : -EAGAIN;
 

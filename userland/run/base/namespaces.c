@@ -13,7 +13,7 @@
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 
-static int transact(struct space *s, const struct init_request *r, size_t len, const int *fds, int n)
+static int transact(struct app_namespaces *s, const struct init_request *r, size_t len, const int *fds, int n)
 {
 	ssize_t sent;
 	pid_t answer;
@@ -29,25 +29,25 @@ static int transact(struct space *s, const struct init_request *r, size_t len, c
 }
 
 /* Replaces `old` with `pid` in the worker table, where 0 marks a free slot. */
-static void replace_worker(struct space *s, pid_t old, pid_t pid, int flags)
+static void replace_worker(struct app_namespaces *s, pid_t old, pid_t pid, int flags)
 {
-	for (int i = 0; i < SPACE_WORKERS; i++) {
+	for (int i = 0; i < APP_NS_WORKERS; i++) {
 		if (s->workers[i] != old)
 			continue;
 		s->workers[i] = pid;
-		s->session[i] = flags & SPACE_SESSION;
+		s->session[i] = flags & APP_NS_SESSION;
 		return;
 	}
 }
 
-static pid_t run_in(struct space *s, space_fn *above, space_fn *fn, const char *blob, const int *fds, int n,
-		    int flags)
+static pid_t run_in(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, const char *blob,
+		    const int *fds, int n, int flags)
 {
 	static struct init_request r;
 	size_t len = blob ? strlen(blob) + 1 : 1;
 	pid_t pid;
 
-	if (len > SPACE_BLOB || n > SPACE_FDS)
+	if (len > APP_NS_BLOB || n > APP_NS_FDS)
 		return -EMSGSIZE;
 	r.op = REQUEST_RUN;
 	r.pid = s->first;
@@ -55,44 +55,46 @@ static pid_t run_in(struct space *s, space_fn *above, space_fn *fn, const char *
 	r.fn = fn;
 	r.above = above;
 	memcpy(r.blob, blob ? blob : "", len);
-	pid = space_set_up(s) ?: transact(s, &r, offsetof(struct init_request, blob) + len, fds, n);
-	if (pid > 0 && flags & SPACE_APART)
+	pid = app_ns_set_up(s) ?: transact(s, &r, offsetof(struct init_request, blob) + len, fds, n);
+	if (pid > 0 && flags & APP_NS_APART)
 		replace_worker(s, 0, pid, flags);
 	return pid;
 }
 
-pid_t space_run(struct space *s, space_fn *fn, const char *blob, const int *fds, int n, int flags)
+pid_t app_ns_run_function(struct app_namespaces *s, app_ns_fn *fn, const char *blob, const int *fds, int n,
+			  int flags)
 {
 	return run_in(s, NULL, fn, blob, fds, n, flags);
 }
 
-pid_t space_run_below(struct space *s, space_fn *above, space_fn *fn, const char *blob, const int *fds, int n)
+pid_t app_ns_run_function_below(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, const char *blob,
+				const int *fds, int n)
 {
-	return run_in(s, above, fn, blob, fds, n, SPACE_APART);
+	return run_in(s, above, fn, blob, fds, n, APP_NS_APART);
 }
 
-int space_kill(struct space *s, pid_t pid, int sig)
+int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig)
 {
 	static struct init_request r;
 
 	if (!pid)
 		return -ESRCH;
 	if (s->init > 0 && cgroup_is_fenced(s->cgroup))
-		return space_kill_from_outside(s, pid, sig);
+		return app_ns_kill_from_outside(s, pid, sig);
 	r.op = REQUEST_KILL;
 	r.pid = pid;
 	r.sig = sig;
 	return transact(s, &r, offsetof(struct init_request, blob) + 1, NULL, 0);
 }
 
-void space_kill_workers(struct space *s, int sig)
+void app_ns_kill_workers(struct app_namespaces *s, int sig)
 {
-	for (int i = 0; i < SPACE_WORKERS; i++)
+	for (int i = 0; i < APP_NS_WORKERS; i++)
 		if (s->workers[i])
-			space_kill(s, -s->workers[i], sig);
+			app_ns_kill_process(s, -s->workers[i], sig);
 }
 
-int space_set_up(struct space *s)
+int app_ns_set_up(struct app_namespaces *s)
 {
 	static struct init_request r;
 
@@ -105,7 +107,7 @@ int space_set_up(struct space *s)
 
 static void child_ended(struct watch *w, short revents)
 {
-	struct space *s = w->arg;
+	struct app_namespaces *s = w->arg;
 	struct init_exit e;
 
 	if (recv(w->fd, &e, sizeof(e), MSG_DONTWAIT) == sizeof(e)) {
@@ -115,17 +117,17 @@ static void child_ended(struct watch *w, short revents)
 		loop_unwatch(w); /* the exit of PID 1 is reported by SIGCHLD */
 }
 
-int space_open(struct space *s, const char *name, bool own_shm)
+int app_ns_create(struct app_namespaces *s, const char *name, bool own_shm)
 {
 	int ctl[2] = {-1, -1}, events[2] = {-1, -1}, err;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ctl) < 0 ||
 	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, events) < 0)
 		return -errno;
-	s->first = s->nested ? 0 : SPACE_FIRST;
+	s->first = s->nested ? 0 : APP_NS_FIRST;
 	s->ctl = ctl[0];
 	s->events = (struct watch){.fd = events[0], .events = POLLIN, .fn = child_ended, .arg = s};
-	s->init = space_start_init(s, name, ctl[1], events[1], own_shm);
+	s->init = app_ns_start_init(s, name, ctl[1], events[1], own_shm);
 	close(ctl[1]);
 	close(events[1]);
 	loop_watch(&s->events);
@@ -134,21 +136,21 @@ int space_open(struct space *s, const char *name, bool own_shm)
 		log_err("cannot create namespaces: %s; run as root on a kernel with PID namespaces",
 			strerror(-err));
 		s->init = 0;
-		space_close(s);
+		app_ns_destroy(s);
 		return err;
 	}
 	err = cgroup_scope(name, s->init, &s->terms, s->cgroup, sizeof(s->cgroup), &s->cgroup_id);
 	s->is_set_up = false;
 	if (err == 0 && !cgroup_is_fenced(s->cgroup))
-		err = space_set_up(s);
+		err = app_ns_set_up(s);
 	if (err < 0) {
 		log_err("cannot set up the application's namespaces and cgroup: %s", strerror(-err));
-		space_close(s);
+		app_ns_destroy(s);
 	}
 	return err;
 }
 
-void space_close(struct space *s)
+void app_ns_destroy(struct app_namespaces *s)
 {
 	loop_unwatch(&s->events);
 	if (s->events.fd >= 0)
@@ -169,11 +171,11 @@ void space_close(struct space *s)
 	s->cgroup[0] = '\0';
 }
 
-void space_reap(struct space *s)
+void app_ns_reap(struct app_namespaces *s)
 {
 	if (s->init <= 0 || waitpid(s->init, NULL, WNOHANG) != s->init)
 		return;
 	s->init = 0;
-	space_close(s);
+	app_ns_destroy(s);
 	s->lost(s);
 }

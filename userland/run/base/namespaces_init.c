@@ -29,7 +29,7 @@
 
 #define HIGH_PIDS 1024 /* worker PIDs start this far below pid_max */
 
-static struct space *self; /* the copy that PID 1 and its children have */
+static struct app_namespaces *self; /* the copy that PID 1 and its children have */
 
 static long high_pid_base(void)
 {
@@ -38,9 +38,9 @@ static long high_pid_base(void)
 
 static ssize_t receive(int fd, struct init_request *r, int *fds, int *n)
 {
-	ssize_t got = fdpass_recv(fd, r, sizeof(*r), fds, SPACE_FDS, 0);
+	ssize_t got = fdpass_recv(fd, r, sizeof(*r), fds, APP_NS_FDS, 0);
 
-	for (*n = 0; *n < SPACE_FDS && fds[*n] >= 0; ++*n)
+	for (*n = 0; *n < APP_NS_FDS && fds[*n] >= 0; ++*n)
 		;
 	return got;
 }
@@ -60,7 +60,7 @@ static int init_set_up(void)
 /* The worker is itself in the program's PID namespace, because it could not adopt orphans otherwise. */
 static pid_t fork_beside(pid_t high)
 {
-	pid_t pid = spaces_enter(self->first, "pid", CLONE_NEWPID) ?: ckpt_fork_at(high);
+	pid_t pid = spaces_enter(self->first, "pid", CLONE_NEWPID) ?: ckpt_fork_with_pid(high);
 
 	if (pid != 0) {
 		spaces_enter(1, "pid", CLONE_NEWPID);
@@ -77,8 +77,8 @@ static pid_t fork_for(int flags)
 	struct clone_args nested = {.flags = CLONE_NEWPID, .exit_signal = SIGCHLD};
 	pid_t pid;
 
-	if (flags & SPACE_APART)
-		return (flags & SPACE_BESIDE ? fork_beside : ckpt_fork_at)((pid_t)high_pid_base() + 1);
+	if (flags & APP_NS_APART)
+		return (flags & APP_NS_BESIDE ? fork_beside : ckpt_fork_with_pid)((pid_t)high_pid_base() + 1);
 	pid = self->nested ? (pid_t)syscall(SYS_clone3, &nested, sizeof(nested)) : fork();
 	return pid < 0 ? -errno : pid;
 }
@@ -127,7 +127,7 @@ static pid_t init_run_below(const struct init_request *r, const int *fds, int n,
 
 	if (pipe2(p, O_CLOEXEC) < 0)
 		return -errno;
-	above = ckpt_fork_at(SPACE_FIRST);
+	above = ckpt_fork_with_pid(APP_NS_FIRST);
 	if (above == 0) {
 		setsid();
 		pid = init_run(r, fds, n, own);
@@ -152,7 +152,7 @@ static void init_below_ended(int events)
 static void init_serve_request(int ctl, const int *own)
 {
 	static struct init_request r;
-	int fds[SPACE_FDS], n = 0;
+	int fds[APP_NS_FDS], n = 0;
 	pid_t answer;
 
 	if (receive(ctl, &r, fds, &n) <= 0)
@@ -237,7 +237,7 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 	}
 }
 
-pid_t space_start_init(struct space *s, const char *name, int ctl, int events, bool own_shm)
+pid_t app_ns_start_init(struct app_namespaces *s, const char *name, int ctl, int events, bool own_shm)
 {
 	struct clone_args args = {.flags = CLONE_NEWPID | CLONE_NEWNS, .exit_signal = SIGCHLD};
 	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));

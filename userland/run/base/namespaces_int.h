@@ -10,11 +10,11 @@
 
 struct init_request {
 	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL } op;
-	pid_t pid; /* the process to signal, or the current value of space.first */
+	pid_t pid; /* the process to signal, or the current value of ns.first */
 	int sig;
 	int flags;
-	space_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */
-	char blob[SPACE_BLOB];
+	app_ns_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */
+	char blob[APP_NS_BLOB];
 };
 
 struct init_exit {
@@ -23,8 +23,8 @@ struct init_exit {
 };
 
 /* Creates the namespaces with their PID 1. Returns its host PID, or -errno. */
-pid_t space_start_init(struct space *s, const char *name, int ctl, int events, bool own_shm);
+pid_t app_ns_start_init(struct app_namespaces *s, const char *name, int ctl, int events, bool own_shm);
 /* Does the work of a frozen PID 1. The signal stays pending until the thaw, unless it is fatal. */
-int space_kill_from_outside(const struct space *s, pid_t pid, int sig);
+int app_ns_kill_from_outside(const struct app_namespaces *s, pid_t pid, int sig);
 
 #endif

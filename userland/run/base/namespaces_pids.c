@@ -98,7 +98,7 @@ static void scan_all(struct pids *p, pid_t init)
 }
 
 /* Returns the ID in the status line `key` of a process, as PID 1 sees it. */
-static pid_t id_in_space(const struct space *s, pid_t pid, const char *key)
+static pid_t id_in_space(const struct app_namespaces *s, pid_t pid, const char *key)
 {
 	int depth = 0;
 
@@ -107,7 +107,7 @@ static pid_t id_in_space(const struct space *s, pid_t pid, const char *key)
 	return (pid_t)procfs_status(pid, key, depth, 0);
 }
 
-int space_kill_from_outside(const struct space *s, pid_t pid, int sig)
+int app_ns_kill_from_outside(const struct app_namespaces *s, pid_t pid, int sig)
 {
 	struct pids p = {0};
 	int err = -ESRCH;
@@ -124,9 +124,9 @@ int space_kill_from_outside(const struct space *s, pid_t pid, int sig)
 }
 
 /* CRIU and its helpers share the session or process group of the worker that runs them. */
-static bool belongs_to_worker(const struct space *s, pid_t inner, pid_t group, pid_t session)
+static bool belongs_to_worker(const struct app_namespaces *s, pid_t inner, pid_t group, pid_t session)
 {
-	for (int i = 0; i < SPACE_WORKERS; i++)
+	for (int i = 0; i < APP_NS_WORKERS; i++)
 		if (s->workers[i] &&
 		    (s->workers[i] == session || s->workers[i] == group || s->workers[i] == inner))
 			return true;
@@ -136,7 +136,7 @@ static bool belongs_to_worker(const struct space *s, pid_t inner, pid_t group, p
 /* Replaces the list with the nested PID 1 and its descendants. No worker is among them. */
 static void keep_nested(struct pids *p)
 {
-	pid_t first = space_host_pid(p->list, 1);
+	pid_t first = app_ns_host_pid(p->list, 1);
 
 	p->n = 0;
 	if (!first)
@@ -145,7 +145,7 @@ static void keep_nested(struct pids *p)
 	walk_children(p, first);
 }
 
-pid_t *space_pids(const struct space *s)
+pid_t *app_ns_list_pids(const struct app_namespaces *s)
 {
 	struct pids p = {0};
 	size_t kept = 0;
@@ -166,12 +166,12 @@ pid_t *space_pids(const struct space *s)
 	return p.list;
 }
 
-void space_set_first(struct space *s, pid_t pid)
+void app_ns_set_first(struct app_namespaces *s, pid_t pid)
 {
 	s->first = id_in_space(s, pid, "NSpid") ?: s->first;
 }
 
-pid_t space_host_pid(const pid_t *pids, pid_t pid)
+pid_t app_ns_host_pid(const pid_t *pids, pid_t pid)
 {
 	while (pids && *pids && fds_inner_pid(*pids) != pid)
 		pids++;
@@ -190,7 +190,7 @@ static ino_t parent_pid_ns_of(pid_t pid)
 	return fstat(parent, &st) < 0 ? 0 : st.st_ino;
 }
 
-bool space_holds(const struct space *s, pid_t pid)
+bool app_ns_contains_pid(const struct app_namespaces *s, pid_t pid)
 {
 	ino_t ns = s->init > 0 ? pid_ns_of(s->init) : 0;
 

@@ -100,25 +100,25 @@ static void begin(struct worker *w, int fd, pid_t pid)
 	loop_watch(&w->w);
 }
 
-int worker_inside(struct worker *w, struct space *s, space_fn *above, space_fn *fn, json_t *order,
+int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, json_t *order,
 		  const int *fds, int n)
 {
 	_free_ char *text = NULL;
-	int all[SPACE_FDS], p[2], pid;
+	int all[APP_NS_FDS], p[2], pid;
 
 	json_object_set_new(order, "sandbox",
 			    json_string(app_sandbox.text)); /* PID 1 may be older than the rules */
 	text = json_dumps(order, JSON_COMPACT);
 	json_decref(order);
-	if (!text || n + 1 > SPACE_FDS)
+	if (!text || n + 1 > APP_NS_FDS)
 		return -EINVAL;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, p) < 0)
 		return -errno;
 	all[0] = p[1];
 	for (int i = 0; i < n; i++)
 		all[i + 1] = fds[i];
-	pid = above ? space_run_below(s, above, fn, text, all, n + 1)
-		    : space_run(s, fn, text, all, n + 1, SPACE_APART);
+	pid = above ? app_ns_run_function_below(s, above, fn, text, all, n + 1)
+		    : app_ns_run_function(s, fn, text, all, n + 1, APP_NS_APART);
 	close(p[1]);
 	if (pid < 0) {
 		close(p[0]);

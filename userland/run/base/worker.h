@@ -24,9 +24,9 @@ struct worker {
 
 /*
  * Starts a worker in the application's namespaces, but not as part of the application. `fn` gets its socket
- * as fds[0]. `above` is NULL or as for space_run_below(). Steals `order`.
+ * as fds[0]. `above` is NULL or as for app_ns_run_function_below(). Steals `order`.
  */
-int worker_inside(struct worker *w, struct space *s, space_fn *above, space_fn *fn, json_t *order,
+int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, json_t *order,
 		  const int *fds, int n);
 /* Starts a worker as a child of the supervisor. `fd` is passed to it and closed in the caller. */
 int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,

@@ -63,7 +63,7 @@ static int move_all_into(const char *cgroup)
 	_free_ pid_t *before = NULL;
 
 	for (int i = 0; i < GATHER_MAX; i++) {
-		pid_t *pids = space_pids(&run.space);
+		pid_t *pids = app_ns_list_pids(&run.ns);
 		bool fresh = !before;
 		int err = 0;
 
@@ -89,12 +89,12 @@ static bool cgroup_is_frozen(const char *cgroup)
 
 static void thaw_cgroup(const char *cgroup)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	char path[1400];
 
 	write_to(cgroup, "cgroup.freeze", "0");
 	for (pid_t *p = pids; p && *p; p++)
-		move_to(run.space.cgroup, *p);
+		move_to(run.ns.cgroup, *p);
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
 	if (rmdir(path) < 0)
 		log_debug("%s: %s", path, strerror(errno));
@@ -112,8 +112,8 @@ static int await_frozen(const char *cgroup)
 
 void freeze_namespace(void)
 {
-	if (write_to(run.space.cgroup, "cgroup.freeze", "1") == 0)
-		await_frozen(run.space.cgroup);
+	if (write_to(run.ns.cgroup, "cgroup.freeze", "1") == 0)
+		await_frozen(run.ns.cgroup);
 }
 
 static int freeze_all(const char *cgroup)
@@ -134,7 +134,7 @@ static const char *frozen_cgroup(void)
 {
 	static char cgroup[256];
 
-	snprintf(cgroup, sizeof(cgroup), "%s/" SUPERVISOR_FROZEN_GROUP, run.space.cgroup);
+	snprintf(cgroup, sizeof(cgroup), "%s/" SUPERVISOR_FROZEN_GROUP, run.ns.cgroup);
 	return cgroup;
 }
 
@@ -142,7 +142,7 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	if (run.state == RUN_PAUSED) {
+	if (run.state == RUN_FROZEN_BY_USER) {
 		supervisor_ok(rq, NULL);
 		return;
 	}
@@ -157,13 +157,13 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 				      : strerror(-err));
 		return;
 	}
-	run.state = RUN_PAUSED;
+	run.state = RUN_FROZEN_BY_USER;
 	migrate_answer_ok(NULL);
 }
 
 static bool unpause(void)
 {
-	if (run.state != RUN_PAUSED)
+	if (run.state != RUN_FROZEN_BY_USER)
 		return false;
 	thaw_cgroup(frozen_cgroup());
 	run.state = RUN_RUNNING;
@@ -215,9 +215,9 @@ void freeze_still_end(void)
 /* CRIU can seize a thread in a frozen cgroup, but the thread must be thawed before it can run CRIU's code. */
 void freeze_seized(void)
 {
-	_free_ pid_t *pids = still ? space_pids(&run.space) : NULL;
+	_free_ pid_t *pids = still ? app_ns_list_pids(&run.ns) : NULL;
 
-	for (int i = 0; pids && i < SEIZE_MAX && !ckpt_all_traced(pids); i++)
+	for (int i = 0; pids && i < SEIZE_MAX && !ckpt_all_threads_are_traced(pids); i++)
 		usleep(SEIZE_US);
 	freeze_still_end();
 }

@@ -44,8 +44,8 @@ static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *split
 	app_find_pids();
 	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
 											       : run.pid;
-	return ckpt_check(pids, pipes, ckpt_data_real(run.opts.data), root, run.opts.ipc_host, split_conns,
-			  notes);
+	return ckpt_find_blockers(pids, pipes, ckpt_data_resolve_path(run.opts.data), root, run.opts.ipc_host,
+				  split_conns, notes);
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -84,7 +84,7 @@ static void keep_lasting(json_t *refusals, bool without_init, json_t *split_conn
 		json_t *again;
 
 		usleep(SCAN_INTERVAL_US);
-		pids = space_pids(&run.space);
+		pids = app_ns_list_pids(&run.ns);
 		again = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
@@ -97,7 +97,7 @@ static void keep_lasting(json_t *refusals, bool without_init, json_t *split_conn
 
 json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	json_t *refusals = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
 
 	keep_lasting(refusals, without_init, split_conns, checkpoint);
@@ -109,10 +109,10 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	int format = 0;
 
 	for (int i = 0; i < SCAN_COUNT && !format; i++) {
-		_free_ pid_t *pids = space_pids(&run.space);
+		_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
 		*why = '\0';
-		format = ckpt_conns_try(pids, why);
+		format = ckpt_conns_try_export(pids, why);
 	}
 	return format;
 }
@@ -138,8 +138,8 @@ static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *arg
 	json_t *notes = field_true(args, "notes") ? json_array() : NULL;
 	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
 	json_t *reply = json_pack("{so so so* sI}", "refusals", refusals, "files",
-				  ckpt_files(pids, ckpt_data_real(run.opts.data)), "notes", notes, "memory",
-				  (json_int_t)ckpt_memory(pids));
+				  ckpt_list_needed_files(pids, ckpt_data_resolve_path(run.opts.data)),
+				  "notes", notes, "memory", (json_int_t)ckpt_memory(pids));
 
 	if (!checkpoint)
 		migrate_memory_offer(pids, field_true(args, "workers"), reply);
@@ -163,9 +163,9 @@ pid_t *migrate_pids_without_init(const pid_t *all)
 
 static json_t *inspect_size(void)
 {
-	_free_ pid_t *all = space_pids(&run.space), *pids = migrate_pids_without_init(all);
+	_free_ pid_t *all = app_ns_list_pids(&run.ns), *pids = migrate_pids_without_init(all);
 
-	return ckpt_size(pids);
+	return ckpt_estimate_app_size(pids);
 }
 
 static json_t *inspect(json_t *args)
@@ -175,20 +175,21 @@ static json_t *inspect(json_t *args)
 	char why[CKPT_ERROR_MAX] = "";
 	int conns = migrate_conns(why);
 	struct fastpath_sockets sockets;
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
 	node_names_set(field_string(args, "target_sockets"));
 	reply = inspect_files(pids, split_conns, args, checkpoint);
 	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), split_conns);
 	if (!checkpoint)
-		handover_omit(migrate_exclusive_dirs(), json_object_get(reply, "files"));
-	json_object_set_new(reply, "placement", ckpt_tasks_placement(pids));
+		handover_omit_locks(migrate_exclusive_dirs(), json_object_get(reply, "files"));
+	json_object_set_new(reply, "placement", ckpt_tasks_read_affinity(pids));
 	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
 						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
 	json_object_set_new(reply, "fastpath",
-			    json_boolean(fastpath_pays(pids, &sockets) || field_true(reply, "workers_pay")));
+			    json_boolean(fastpath_is_worthwhile(pids, &sockets) ||
+					 field_true(reply, "workers_pay")));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",

@@ -33,7 +33,7 @@ static bool is_in_data(const char *path)
 			return false;
 		*slash = '\0';
 	}
-	return check_in_data_dirs(ckpt_data_real(run.opts.data), real);
+	return check_in_data_dirs(ckpt_data_resolve_path(run.opts.data), real);
 }
 
 void migrate_place(struct supervisor_request rq, json_t *args, int fd)
@@ -87,7 +87,7 @@ void migrate_untracked(void)
  */
 static bool can_be_incremental(const char *dir)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	size_t len = (size_t)(strrchr(dir, '/') - dir) + 1;
 
 	return strncmp(last.version, dir, len) == 0 && !strchr(last.version + len, '/') &&
@@ -175,7 +175,7 @@ static bool on_sealed(json_t *answer)
 void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
 {
 	if (!migrate_begin(rq,
-			   (run.state == RUN_FROZEN || run.state == RUN_RUNNING) && migrate_images_complete(),
+			   (run.state == RUN_DUMPED || run.state == RUN_RUNNING) && migrate_images_complete(),
 			   "a completed dump"))
 		return;
 	if (*field_text(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
@@ -225,7 +225,7 @@ void migrate_load(struct supervisor_request rq, json_t *args, int fd)
 {
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_WAITING && run.space.init >= 0,
+	if (!migrate_begin(rq, run.state == RUN_WAITING && run.ns.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;
 	if (is_in_data(field_text(args, "from"))) {

@@ -49,7 +49,7 @@ static void add(json_t *list, json_t *value)
 
 static bool all_programs_migrated(void)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	bool all = inherited_features;
 
 	for (pid_t *p = pids; p && *p && all; p++) {

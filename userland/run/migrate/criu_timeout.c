@@ -47,7 +47,7 @@ static void kill_criu(pid_t criu)
 		 known ? " in the kernel function " : "", known ? wchan.line : "");
 	log_err("%s: %s", run.opts.name, stuck.verdict);
 	stuck.limit_ms = 0;
-	space_kill_workers(&run.space, SIGKILL);
+	app_ns_kill_workers(&run.ns, SIGKILL);
 }
 
 static void check_progress(struct timer *t)
@@ -60,15 +60,15 @@ static void check_progress(struct timer *t)
 		stuck.limit_ms = 0;
 		return;
 	}
-	criu = ckpt_tracer(pids);
+	criu = ckpt_find_tracer(pids);
 	ticks = cpu_ticks(criu);
 	stuck.idle_ms = ticks == stuck.worked && (criu || stuck.gives_up) ? stuck.idle_ms + POLL_MS : 0;
-	if (stuck.idle_ms && cgroup_is_fenced(run.space.cgroup)) /* CRIU is frozen too */
+	if (stuck.idle_ms && cgroup_is_fenced(run.ns.cgroup)) /* CRIU is frozen too */
 		stuck.idle_ms = 0;
 	stuck.worked = ticks;
 	loop_timer(t, POLL_MS);
 	if (stuck.idle_ms + WAKE_MS == stuck.limit_ms)
-		space_kill_workers(&run.space, SIGCONT);
+		app_ns_kill_workers(&run.ns, SIGCONT);
 	if (stuck.idle_ms >= stuck.limit_ms)
 		kill_criu(criu);
 }

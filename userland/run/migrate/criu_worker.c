@@ -80,7 +80,7 @@ static void release_locks(const struct ckpt_job *j)
 {
 	char error[CKPT_ERROR_MAX] = "";
 
-	handover_release(migrate_exclusive_dirs(), j->criu_socket, error);
+	handover_release_locks(migrate_exclusive_dirs(), j->criu_socket, error);
 	send_field("unlocked", jsonline_string(error, CKPT_ERROR_MAX));
 }
 
@@ -135,7 +135,7 @@ static int restore_held(struct ckpt_job *j)
 	if (jsonline_send(&supervisor_conn, held, &j->criu_socket, 1) < 0)
 		block_forever();
 	json_decref(held);
-	if (ckpt_restored_wait(j, supervisor_conn.fd) == 0)
+	if (ckpt_wait_for_restored(j, supervisor_conn.fd) == 0)
 		return await_decision(j);
 	/* Report before CRIU cleans up. "still" means that no process has run. */
 	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
@@ -223,8 +223,8 @@ static struct ckpt_job job_of(json_t *order, int to)
 		.copy_data = field_true(order, "data"),
 		.data_stream = field_true(order, "data_stream"),
 		.rounds = (unsigned int)field_int(order, "rounds"),
-		.init = run.space.first,
-		.root = field_true(order, "without_init") ? MAIN_PID : run.space.first,
+		.init = run.ns.first,
+		.root = field_true(order, "without_init") ? MAIN_PID : run.ns.first,
 		.tcp = (enum ckpt_tcp)field_int(order, "tcp"),
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = field_true(order, "fresh_ipc"),
@@ -248,7 +248,7 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
-	report_result(&j, handover_write_back(migrate_exclusive_dirs(), j.error) ?: ckpt_dump(&j));
+	report_result(&j, handover_flush_files(migrate_exclusive_dirs(), j.error) ?: ckpt_dump(&j));
 	return 0;
 }
 

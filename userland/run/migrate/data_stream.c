@@ -84,7 +84,7 @@ static void tell_progress(const struct data_stats *stats)
 
 static pid_t *application_pids(void)
 {
-	return space_pids(&run.space);
+	return app_ns_list_pids(&run.ns);
 }
 
 struct sending {
@@ -101,7 +101,7 @@ static int send_round(struct sending *s, bool may_pause)
 	int err;
 
 	data_sender_settle_aio(s->sender, may_pause ? AIO_PAUSE : AIO_WAIT);
-	err = data_sender_pass(s->sender, DATA_PASS_ROUND, s->error);
+	err = data_sender_send_pass(s->sender, DATA_PASS_ROUND, s->error);
 	if (err)
 		return err;
 	stats = data_sender_stats(s->sender);
@@ -115,7 +115,7 @@ static int send_round(struct sending *s, bool may_pause)
 
 static int send_last(struct sending *s)
 {
-	int err = data_sender_pass(s->sender, DATA_PASS_LAST, s->error);
+	int err = data_sender_send_pass(s->sender, DATA_PASS_LAST, s->error);
 	const struct data_stats stats = data_sender_stats(s->sender);
 	const struct data_stats *before = &s->before_freeze;
 	json_t *event = progress_event(&stats);
@@ -142,7 +142,7 @@ static int obey(struct sending *s, json_t *command)
 		return send_last(s);
 	s->follows = false;
 	s->before_freeze = data_sender_stats(s->sender);
-	return data_sender_pass(s->sender, DATA_PASS_FROZEN, s->error);
+	return data_sender_send_pass(s->sender, DATA_PASS_FROZEN, s->error);
 }
 
 static int send_step(struct sending *s)
@@ -156,9 +156,9 @@ static int send_step(struct sending *s)
 	} else if (poll(&(struct pollfd){.fd = supervisor->fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
 		err = jsonline_fill(supervisor) > 0 ? 0 : -EPIPE;
 	} else if (s->follows) {
-		err = data_sender_pass(s->sender, DATA_PASS_FOLLOW, s->error);
+		err = data_sender_send_pass(s->sender, DATA_PASS_FOLLOW, s->error);
 	} else {
-		data_sender_collect(s->sender);
+		data_sender_collect_changes(s->sender);
 	}
 	return err;
 }
@@ -167,12 +167,12 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char cgroup[PATH_MAX];
 	const struct data_source source = {run.opts.data, cgroup, application_pids, tell_progress,
-					   settle_aio};
+					   wait_for_aio_requests};
 	struct sending s = {.verify = field_true(order, "verify")};
 	int err = 0;
 
 	become_worker(to);
-	snprintf(cgroup, sizeof(cgroup), "%s/%s", cgroup_mount(), run.space.cgroup);
+	snprintf(cgroup, sizeof(cgroup), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	s.sender = data_sender_new(&source, fd, s.error);
 	while (s.sender && !err && !s.complete)
 		err = send_step(&s);
@@ -203,9 +203,9 @@ static int receive_worker(struct jsonline *to, json_t *order, int fd)
 	for (int i = 0; !err && i < run.opts.n_data; i++)
 		err = open_target(&targets[i], run.opts.data[i], error);
 	if (err)
-		data_refuse(fd, error);
+		data_refuse_stream(fd, error);
 	else
-		err = data_receive(targets, (unsigned int)run.opts.n_data, fd, tell_complete, error);
+		err = data_receive_stream(targets, (unsigned int)run.opts.n_data, fd, tell_complete, error);
 	return err ? tell_error(error) : await_kill();
 }
 

@@ -80,7 +80,7 @@ void migrate_stream_close(void)
 static void refuse_dump(json_t *list)
 {
 	char text[PATH_MAX + 256];
-	const char *remedy = ckpt_refusal(list, text, sizeof(text));
+	const char *remedy = ckpt_format_refusal(list, text, sizeof(text));
 
 	migrate_answer_retry(SUPERVISOR_CALLED, remedy, text);
 }
@@ -97,7 +97,7 @@ static void refuse_needs_init(const char *error)
 /* `phase` is SOURCE_STARTS, or SOURCE_STARTS_FOR_DUMP to freeze as soon as CRIU is ready. */
 static void start_dump(json_t *args, enum migrate_phase phase)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	struct migrate_terms terms = migrate_terms_of(args);
 	bool may_leave_init = terms.without_init;
 	json_t *split_conns = terms.streams ? json_array() : NULL;
@@ -117,7 +117,7 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	json_decref(list);
 	migrate_note_stopped(pids);
 	/* including those left by a killed supervisor */
-	ckpt_links_remove(pids, ckpt_data_real(run.opts.data));
+	ckpt_links_remove(pids, ckpt_data_resolve_path(run.opts.data));
 	app_find_pids();
 	terms.without_init = may_leave_init && run.main_pid &&
 			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
@@ -159,8 +159,8 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));
 	json_object_set(o, "external", json_object_get(args, "external"));
 	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
-	if (migrate_tracks() && ckpt_round_memory(migration.dir, migration.rounds)) {
-		ckpt_round_parent(parent, sizeof(parent), migration.rounds, false);
+	if (migrate_tracks() && ckpt_round_has_memory(migration.dir, migration.rounds)) {
+		ckpt_round_parent_path(parent, sizeof(parent), migration.rounds, false);
 		json_object_set_new(o, "parent", json_string(parent));
 	}
 	return o;
@@ -177,7 +177,7 @@ static int start_with_tracker(json_t *order)
 	}
 	json_object_set_new(order, "flags_reader", json_integer(task_flags_reader()));
 	json_object_set_new(order, "workers", json_boolean(migration.terms.workers));
-	err = worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside, order,
+	err = worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,
 			    (int[]){lo_block_fd(), ends[0]}, 2);
 	if (!err)
 		migrate_memory_follow(ends[1]);
@@ -198,15 +198,15 @@ static int launch_criu(json_t *args, const pid_t *pids)
 	limits_suspend_throttle(true);
 	o = migrate_outside();
 	migrate_perf_open();
-	err = ckpt_dump_prepare(&o, pids, ckpt_data_real(run.opts.data))
-		      ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
+	err = ckpt_dump_prepare(&o, pids, ckpt_data_resolve_path(run.opts.data))
+		      ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	if (err < 0)
 		return err;
 	migration.holder.on_message = on_dump_message;
 	migration.holder.ended = on_dump_exit;
 	if (migration.terms.memory_stream)
 		return start_with_tracker(make_dump_order(args, pids));
-	return worker_inside(&migration.holder, &run.space, NULL, migrate_dump_inside,
+	return worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside,
 			     make_dump_order(args, pids), (int[]){lo_block_fd()}, 1);
 }
 
@@ -264,11 +264,11 @@ static void criu_is_ready(void)
 static int drain_backlog(void)
 {
 	_free_ pid_t *pids = migrate_pids();
-	int n = ckpt_backlog(pids);
+	int n = ckpt_count_unaccepted(pids);
 
 	for (int i = 0; i < BACKLOG_TRIES && n > 0; i++) {
 		usleep(BACKLOG_STEP_US);
-		n = ckpt_backlog(pids);
+		n = ckpt_count_unaccepted(pids);
 	}
 	return n;
 }
@@ -299,7 +299,7 @@ static void freeze(void)
 	migrate_rt_priority(true);
 	migrate_memory_hurry();
 	if (migration.terms.awaits)
-		ckpt_rt_priority(pids, true);
+		ckpt_set_realtime_priority(pids, true);
 	migrate_parent_begin_dump(pids);
 	if (worker_tell(&migration.holder, "go") == 0) {
 		freeze_seized();
@@ -346,7 +346,7 @@ static void on_dump_message(json_t *message)
 		migrate_locks_released(field_text(message, "unlocked"));
 	} else if (error) {
 		dump_failed(error, message);
-	} else if (json_object_get(message, "done") && run.state == RUN_FROZEN) {
+	} else if (json_object_get(message, "done") && run.state == RUN_DUMPED) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_ok(NULL);
@@ -362,7 +362,7 @@ static void on_dump_exit(void)
 	if (migration.phase == SOURCE_UNDOES) {
 		migrate_thaw_after_kill();
 		migrate_answer_ok(NULL);
-	} else if (run.state == RUN_FROZEN) {
+	} else if (run.state == RUN_DUMPED) {
 		log_err("%s: CRIU was killed while the application was frozen; the application remains "
 			"stopped",
 			run.opts.name);

@@ -183,7 +183,7 @@ void migrate_held(json_t *message)
 
 	migration.frozen_at_ms = field_int(message, "held");
 	migrate_stop_all(pids, SIGSTOP);
-	run.state = RUN_FROZEN;
+	run.state = RUN_DUMPED;
 	if (migration.phase != SOURCE_ABORTED) {
 		migrate_set_phase(SOURCE_FROZEN);
 		worker_tell(&migration.mover, "go");
@@ -197,12 +197,12 @@ void migrate_held(json_t *message)
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
 		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
-				  "fast_sockets", ckpt_dump_fast_sockets(), "bytes",
-				  (json_int_t)ckpt_dir_bytes(migration.dir), "sockets", n, "notes",
-				  ckpt_frozen_notes(migration.dir));
+				  "fast_sockets", ckpt_dump_count_fastpath_sockets(), "bytes",
+				  (json_int_t)ckpt_dir_count_bytes(migration.dir), "sockets", n, "notes",
+				  ckpt_collect_frozen_notes(migration.dir));
 		migrate_memory_count(message, pids, reply);
 		migrate_answer_ok(reply);
-		ckpt_dump_silence(&o, pids); /* the `send` request waits for this */
+		ckpt_dump_silence_sockets(&o, pids); /* the `send` request waits for this */
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

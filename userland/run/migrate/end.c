@@ -76,17 +76,18 @@ static void leave_data(const char *node)
  */
 static void destroy_local_copy(const char *went, bool repeated)
 {
-	_free_ pid_t *frozen = run.state == RUN_FROZEN ? migrate_pids() : NULL;
+	_free_ pid_t *frozen = run.state == RUN_DUMPED ? migrate_pids() : NULL;
 
-	ckpt_rt_priority(frozen, false); /* closing thousands of sockets must not monopolise a CPU */
+	ckpt_set_realtime_priority(frozen,
+				   false); /* closing thousands of sockets must not monopolise a CPU */
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
 	migrate_data_stop();
 	worker_stop(&migration.mover);
-	space_close(&run.space);
+	app_ns_destroy(&run.ns);
 	worker_stop(&migration.holder);
 	migrate_memory_stop();
-	socket_state_leave();
+	socket_state_release_source();
 	if (!repeated) /* ssi-streams would replace the connections to the application's node */
 		streams_went(run.opts.name, went);
 	home_unregister();
@@ -95,7 +96,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 		const struct ckpt_outside o = migrate_outside();
 
 		ckpt_dump_report_losses(&o);
-		listeners_leave(migration.dir);
+		listeners_remove_paths(migration.dir);
 		ckpt_runfiles_leave(migration.dir);
 	}
 	migrate_throttle_end();
@@ -107,13 +108,13 @@ static void destroy_local_copy(const char *went, bool repeated)
 void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 {
 	bool stays = !run.opts.supervisor && !run.opts.detach;
-	bool away = run.state == RUN_FROZEN || run.state == RUN_KILLED;
-	bool was_here = run.state == RUN_RUNNING || run.state == RUN_PAUSED;
+	bool away = run.state == RUN_DUMPED || run.state == RUN_KILLED;
+	bool was_here = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER;
 	bool repeated = run.state == RUN_MOVED && migration.phase == MIGRATE_NONE; /* by a restarted netd */
 	const char *why = field_string(args, "why");
 
 	migrate_answer_error("", "the operation was aborted");
-	ckpt_queues_drop(true);
+	ckpt_socket_queues_drop(true);
 	if (away)
 		relay_leave();
 	/*
@@ -122,7 +123,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	 */
 	if (migration.phase == TARGET_RESUMES && !migration.resume_token[0] &&
 	    !migration.terms.from_checkpoint) {
-		space_close(&run.space);
+		app_ns_destroy(&run.ns);
 		migrate_data_over(true);
 	}
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
@@ -211,7 +212,7 @@ void migrate_ended(void)
 	migrate_memory_stop();
 	data_gate_remove();
 	if (undo || migration.dirs != DIRS_NONE)
-		space_close(&run.space); /* stop all users of the directories first */
+		app_ns_destroy(&run.ns); /* stop all users of the directories first */
 	if (migration.dirs != DIRS_NONE)
 		migrate_data_over(migration.phase == TARGET_RESUMES);
 	if (undo)

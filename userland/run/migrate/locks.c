@@ -23,7 +23,7 @@ int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 
 	if (err || !migrate_exclusive_dirs() || migration.terms.checkpoint)
 		return err;
-	return handover_select(migrate_exclusive_dirs(), pids, migration.dir, error);
+	return handover_select_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
 }
 
 void migrate_locks_release(void (*then)(void))
@@ -56,7 +56,7 @@ bool migrate_locks_take_back(void)
 	char error[CKPT_ERROR_MAX];
 
 	migration.terms.locks = LOCKS_HELD;
-	if (was == LOCKS_HELD || handover_take_back(error) == 0)
+	if (was == LOCKS_HELD || handover_reacquire_locks(error) == 0)
 		return true;
 	run_say("%s is killed, because %s", run.opts.name, error);
 	run_loss(error, 0, LOST_REMEDY);

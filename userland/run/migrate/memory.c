@@ -25,7 +25,7 @@
 
 static pid_t ipc_init(void)
 {
-	return run.opts.ipc_host ? 0 : run.space.init;
+	return run.opts.ipc_host ? 0 : run.ns.init;
 }
 
 /* ---- In the tracker ---- */
@@ -52,14 +52,14 @@ static void progress(uint64_t bytes, uint64_t of)
 
 static pid_t *list_pids(void)
 {
-	return space_pids(&run.space);
+	return app_ns_list_pids(&run.ns);
 }
 
 /* The supervisor may have started workers since it forked the tracker. */
 static void note_workers(json_t *workers)
 {
-	for (size_t i = 0; i < SPACE_WORKERS; i++)
-		run.space.workers[i] = (pid_t)json_integer_value(json_array_get(workers, i));
+	for (size_t i = 0; i < APP_NS_WORKERS; i++)
+		run.ns.workers[i] = (pid_t)json_integer_value(json_array_get(workers, i));
 }
 
 static int run_round(char error[CKPT_ERROR_MAX])
@@ -90,8 +90,8 @@ static int track(struct jsonline *to, json_t *order, int stream)
 		workers_start(&(struct workers_terms){field_true(order, "fastpath"),
 						      field_true(order, "same_kernel"),
 						      field_true(order, "verify"),
-						      ckpt_data_real(run.opts.data)},
-			      run.space.init);
+						      ckpt_data_resolve_path(run.opts.data)},
+			      run.ns.init);
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
@@ -117,8 +117,8 @@ static json_t *command_for(const char *what)
 {
 	json_t *workers = json_array();
 
-	for (size_t i = 0; i < SPACE_WORKERS; i++)
-		json_array_append_new(workers, json_integer(run.space.workers[i]));
+	for (size_t i = 0; i < APP_NS_WORKERS; i++)
+		json_array_append_new(workers, json_integer(run.ns.workers[i]));
 	return json_pack("{ss so}", "do", what, "workers", workers);
 }
 
@@ -173,7 +173,7 @@ static json_t *workers_offer(const struct worker_verdicts *verdicts, const pid_t
 	json_t *offer = worker_verdicts_report(verdicts, pids);
 
 	json_object_set_new(offer, "format", json_integer(workers_format()));
-	if (run.space.nested)
+	if (run.ns.nested)
 		json_object_set_new(offer, "why", json_string("the application runs in a container image"));
 	else if (!workers_format())
 		json_object_set_new(offer, "why",
@@ -183,9 +183,9 @@ static json_t *workers_offer(const struct worker_verdicts *verdicts, const pid_t
 
 void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
 {
-	_verdicts_ verdicts = workers_survey(with_workers && !run.space.nested ? pids : NULL,
-					     ckpt_data_real(run.opts.data));
-	_free_ pid_t *others = worker_verdicts_others(&verdicts, PIDS_OF_HOST, pids);
+	_verdicts_ verdicts = workers_survey(with_workers && !run.ns.nested ? pids : NULL,
+					     ckpt_data_resolve_path(run.opts.data));
+	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
 	const struct survey survey =
 		survey_memory(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());

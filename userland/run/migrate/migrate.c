@@ -195,7 +195,7 @@ void migrate_pipes(uint64_t pipes[3], bool checkpoint)
 
 pid_t *migrate_pids_of(const pid_t *all)
 {
-	pid_t omitted = migration.terms.without_init ? space_host_pid(all, ROOT_PID) : 0, *pids;
+	pid_t omitted = migration.terms.without_init ? app_ns_host_pid(all, ROOT_PID) : 0, *pids;
 	size_t n = 0;
 
 	while (all && all[n])
@@ -209,7 +209,7 @@ pid_t *migrate_pids_of(const pid_t *all)
 
 pid_t *migrate_pids(void)
 {
-	_free_ pid_t *all = space_pids(&run.space);
+	_free_ pid_t *all = app_ns_list_pids(&run.ns);
 
 	return migrate_pids_of(all);
 }

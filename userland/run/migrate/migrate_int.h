@@ -175,7 +175,7 @@ void migrate_drop_images(void);
  * array.
  */
 pid_t *migrate_pids(void);
-/* Returns a copy of the result of space_pids() without the processes that the images omit. */
+/* Returns a copy of the result of app_ns_list_pids() without the processes that the images omit. */
 pid_t *migrate_pids_of(const pid_t *all);
 /* The same before the terms are known: ssi-init is omitted if that is possible. */
 pid_t *migrate_pids_without_init(const pid_t *all);
@@ -216,7 +216,7 @@ void migrate_rt_priority(bool on);
 /* ---- check.c, cpu.c ---- */
 
 /*
- * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_check().
+ * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_find_blockers().
  * `without_init` means that the target node starts its own ssi-init.
  */
 json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint);
@@ -411,6 +411,6 @@ void migrate_silence_copy(void);
  * The workers are forked from a copy of the supervisor made when the namespaces were created, so they do
  * not see later changes to its variables.
  */
-space_fn migrate_dump_inside, migrate_round_inside, migrate_take_inside, migrate_restore_inside;
+app_ns_fn migrate_dump_inside, migrate_round_inside, migrate_take_inside, migrate_restore_inside;
 
 #endif

@@ -26,7 +26,7 @@ bool migrate_tracks(void)
 
 	if (!ckpt_can_track_dirty())
 		return false;
-	err = remapped_watch(run.space.nested ? run.pid : run.space.init);
+	err = remapped_watch(run.ns.nested ? run.pid : run.ns.init);
 	if (err < 0 && !told)
 		log_warn("%s: memory pre-copy is disabled: cannot load the probe that detects remapped "
 			 "memory: %s",

@@ -73,7 +73,7 @@ static bool pipes_are_ours(const struct ckpt_open *all)
 	int users[3];
 
 	migrate_pipes(ino, false);
-	ckpt_pipe_users(all, ino, users);
+	ckpt_count_pipe_users(all, ino, users);
 	for (size_t i = 0; i < 3; i++)
 		if (users[i] != json_integer_value(json_array_get(wanted, i)))
 			return false;
@@ -140,7 +140,7 @@ void migrate_restore_undone(void)
 	home_unregister();
 	relay_freeze(false);
 	migrate_silence_copy();
-	space_close(&run.space);
+	app_ns_destroy(&run.ns);
 	migrate_takeover_end();
 	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
@@ -163,9 +163,9 @@ static void reject_restore(const char *remedy, const char *text)
 
 static void restore_held(void)
 {
-	_free_ pid_t *with_init = space_pids(&run.space), *pids = migrate_pids_of(with_init);
+	_free_ pid_t *with_init = app_ns_list_pids(&run.ns), *pids = migrate_pids_of(with_init);
 	struct ckpt_outside o = migrate_outside();
-	struct ckpt_open *all = ckpt_outside_open(&o, pids);
+	struct ckpt_open *all = ckpt_outside_list_sockets(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (!pipes_are_ours(all)) {
@@ -180,7 +180,7 @@ static void restore_held(void)
 		if (migration.dirs == DIRS_IN_PLACE && migration.terms.data_recorded)
 			migration.dirs = DIRS_IN_DOUBT;
 		migrate_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
-					    run.space.cgroup, "cgroup_id", (json_int_t)run.space.cgroup_id));
+					    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id));
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register();
 		ckpt_restore_finish(&o, pids, all);
@@ -189,14 +189,14 @@ static void restore_held(void)
 		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"),
 				   json_object_get(migration.app, "programs"));
 	}
-	ckpt_open_free(all);
+	ckpt_open_sockets_free(all);
 }
 
 static void restore_scheduling(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
-	ckpt_resumed(pids, migration.dir);
+	ckpt_finish_resume(pids, migration.dir);
 }
 
 static void on_resumed(void)
@@ -225,7 +225,7 @@ static void on_resumed(void)
 	}
 	migration.dirs = DIRS_NONE;
 	if (early_exit_status >= 0)
-		app_child_ended(&run.space, run.space.first, early_exit_status);
+		app_child_ended(&run.ns, run.ns.first, early_exit_status);
 }
 
 /* Starts the restore once the images have arrived and CRIU is waiting. */
@@ -376,7 +376,7 @@ static void on_restore_exit(void)
 	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
 		if (migration.terms.without_init)
-			space_close(&run.space); /* the old ssi-init would conflict with the new one */
+			app_ns_destroy(&run.ns); /* the old ssi-init would conflict with the new one */
 		migrate_report_restorer();
 	} else {
 		migrate_restore_undone();
@@ -414,14 +414,14 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	ckpt_tasks_prepare();
 	if (field_true(order, "forks_workers"))
 		worker_readers_load();
-	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.space.cgroup, false);
+	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	if (err == 0)
 		err = app_pipes(child);
 	local_tcp_begin();
 	if (err == 0)
 		migrate_set_phase(phase);
 	if (err == 0)
-		err = worker_inside(&migration.holder, &run.space,
+		err = worker_inside(&migration.holder, &run.ns,
 				    migration.terms.without_init ? app_root_for_restore : NULL,
 				    migrate_restore_inside, json_incref(order), child, memory < 0 ? 3 : 4);
 	json_decref(order);

@@ -65,7 +65,7 @@ static void fail_round(const char *remedy, const char *text)
 static bool on_round_sent(json_t *answer)
 {
 	migration.rounds++;
-	ckpt_round_blank(migration.dir, migration.rounds);
+	ckpt_round_blank_pages(migration.dir, migration.rounds);
 	migrate_await_next();
 	return false;
 }
@@ -84,7 +84,7 @@ static void on_round_written(void)
 	}
 	migration.rounds++;
 	migrate_await_next();
-	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_bytes(path)));
+	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_count_bytes(path)));
 }
 
 static void retry_round(const char *text)
@@ -122,7 +122,7 @@ static void on_round_exit(void)
 
 static int start_round(json_t *args)
 {
-	_free_ pid_t *pids = space_pids(&run.space);
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	bool memory = field_true(args, "memory"), builds = false;
 	char path[PATH_MAX], parent[16];
 	json_int_t limit_ms;
@@ -146,7 +146,7 @@ static int start_round(json_t *args)
 	json_object_set_new(order, "data_stream",
 			    json_boolean(!field_true(args, "keep") && migrate_data_streams()));
 	if (builds) {
-		ckpt_round_parent(parent, sizeof(parent), migration.rounds, true);
+		ckpt_round_parent_path(parent, sizeof(parent), migration.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
 	}
 	migration.holder.on_message = on_round_message;
@@ -155,7 +155,7 @@ static int start_round(json_t *args)
 	limits_suspend_throttle(true);
 	limit_ms = field_int(args, "limit_ms");
 	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
-	return worker_inside(&migration.holder, &run.space, NULL, migrate_round_inside, order, NULL, 0);
+	return worker_inside(&migration.holder, &run.ns, NULL, migrate_round_inside, order, NULL, 0);
 }
 
 void migrate_round(struct supervisor_request rq, json_t *args, int fd)

@@ -42,11 +42,11 @@ void migrate_silence_copy(void)
 {
 	_free_ pid_t *pids = NULL;
 
-	if (migration.phase != TARGET_RESUMES || resuming || run.space.init <= 0)
+	if (migration.phase != TARGET_RESUMES || resuming || run.ns.init <= 0)
 		return;
 	freeze_namespace();
-	pids = space_pids(&run.space);
-	ckpt_repair_on(pids);
+	pids = app_ns_list_pids(&run.ns);
+	ckpt_tcp_repair_enable(pids);
 }
 
 static bool criu_has_exited(void)

@@ -34,7 +34,7 @@ void migrate_note_stopped(const pid_t *pids)
 	free(stopped);
 	stopped = calloc(room, sizeof(*stopped));
 	for (const pid_t *p = pids; stopped && p && *p; p++)
-		if (ckpt_state(*p) == 'T')
+		if (ckpt_process_state(*p) == 'T')
 			stopped[n++] = *p;
 }
 
@@ -49,7 +49,7 @@ void migrate_stop_all(const pid_t *pids, int sig)
 
 		while (s && *s && *s != *p)
 			s++;
-		if ((!s || !*s) && (*p != run.pid || run.space.nested))
+		if ((!s || !*s) && (*p != run.pid || run.ns.nested))
 			kill(*p, sig);
 	}
 }
@@ -81,7 +81,7 @@ void migrate_requester_gone(unsigned int conn)
 		return;
 	if (migration.busy && dump_in_progress()) {
 		abort_dump(migration.rq);
-	} else if (run.state == RUN_FROZEN && migration.terms.checkpoint &&
+	} else if (run.state == RUN_DUMPED && migration.terms.checkpoint &&
 		   migration.phase != SOURCE_UNDOES) {
 		migrate_thaw(migration.rq, NULL, -1);
 	} else if (run.state == RUN_MOVED &&
@@ -111,7 +111,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	/* a failed dump has already resumed the application */
-	if (run.state == RUN_RUNNING || run.state == RUN_PAUSED) {
+	if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER) {
 		migrate_unready();
 		migrate_memory_stop();
 		notice_stayed();
@@ -122,13 +122,13 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	migrate_data_stop();
 	migrate_answer_error(
 		"", "the operation was aborted"); /* fails the request that waited for the transfer */
-	if (!migrate_begin(rq, run.state == RUN_FROZEN, "a frozen application"))
+	if (!migrate_begin(rq, run.state == RUN_DUMPED, "a frozen application"))
 		return;
 	migration.terms.keep_images = (migration.terms.keep_images || migrate_images_complete()) &&
 				      field_true(args, "keep");
 	pids = migrate_pids();
 	o = migrate_outside();
-	held = ckpt_traced(pids);
+	held = ckpt_process_is_traced(pids);
 	if (migration.terms.keep_images && migration.rounds)
 		ckpt_mark(pids);
 	ckpt_dump_undo(&o, pids);
@@ -140,7 +140,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	if (worker_tell(&migration.holder, "undo") == 0 && held)
 		return;
 	worker_stop(&migration.holder);
-	ckpt_repair_off(pids);
+	ckpt_tcp_repair_disable(pids);
 	migrate_thawed();
 	migrate_answer_ok(NULL);
 }
@@ -153,7 +153,7 @@ void migrate_thaw_after_kill(void)
 	_free_ pid_t *pids = migrate_pids();
 
 	if (!migration.terms.conns_apart)
-		ckpt_repair_off(pids);
+		ckpt_tcp_repair_disable(pids);
 	migrate_thawed();
 }
 
@@ -167,8 +167,8 @@ void migrate_thawed(void)
 		return;
 	if (migration.dir[0])
 		ckpt_threads_release(pids, migration.dir);
-	ckpt_resumed(pids, migration.dir);
-	ckpt_queues_drop(true);
+	ckpt_finish_resume(pids, migration.dir);
+	ckpt_socket_queues_drop(true);
 	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
 	local_tcp_begin();
 	migrate_stop_all(pids, SIGCONT);
@@ -190,6 +190,6 @@ void migrate_thawed(void)
 	run.state = RUN_RUNNING;
 	app_signals_release();
 	notice_stayed();
-	ckpt_links_remove(pids, ckpt_data_real(run.opts.data));
+	ckpt_links_remove(pids, ckpt_data_resolve_path(run.opts.data));
 	migrate_answer_gave_up();
 }

@@ -31,7 +31,7 @@ static struct {
 
 static uint64_t used_us(void)
 {
-	return value_read("usage_usec", 0, "%s/%s/cpu.stat", cgroup_mount(), run.space.cgroup);
+	return value_read("usage_usec", 0, "%s/%s/cpu.stat", cgroup_mount(), run.ns.cgroup);
 }
 
 static void apply(void)

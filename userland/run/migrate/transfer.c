@@ -52,8 +52,8 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	char error[CKPT_ERROR_MAX] = "";
 
 	progress_to = to;
-	return migrate_report(to, ckpt_send(fd, dir, NULL, progress, (void *)"send", error),
-			      ckpt_dir_bytes(dir), error);
+	return migrate_report(to, ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
+			      ckpt_dir_count_bytes(dir), error);
 }
 
 static int recv_worker(struct jsonline *to, json_t *order, int fd)
@@ -64,7 +64,7 @@ static int recv_worker(struct jsonline *to, json_t *order, int fd)
 	int err;
 
 	progress_to = to;
-	err = ckpt_recv(fd, dir, progress, (void *)"recv", &bytes, error);
+	err = ckpt_receive_images(fd, dir, progress, (void *)"recv", &bytes, error);
 	return migrate_report(to, err, bytes, error);
 }
 
@@ -158,10 +158,10 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 	int err;
 
 	progress_to = to;
-	ckpt_prefault();
-	err = ckpt_send(fd, dir, &(struct ckpt_gate){await_next_stage, to->fd}, progress, (void *)"send",
-			error);
-	return migrate_report(to, err, ckpt_dir_bytes(dir), error);
+	ckpt_prefault_memory();
+	err = ckpt_send_images(fd, dir, &(struct ckpt_gate){await_next_stage, to->fd}, progress,
+			       (void *)"send", error);
+	return migrate_report(to, err, ckpt_dir_count_bytes(dir), error);
 }
 
 /* A result that arrives before the `send` request is saved as its reply. */
@@ -213,7 +213,7 @@ static void end_early_send(void)
 
 void migrate_send(struct supervisor_request rq, json_t *args, int fd)
 {
-	if (!migrate_begin(rq, run.state == RUN_FROZEN && migrate_images_complete(), "a completed dump")) {
+	if (!migrate_begin(rq, run.state == RUN_DUMPED && migrate_images_complete(), "a completed dump")) {
 		if (fd >= 0)
 			close(fd);
 		return;
@@ -261,7 +261,7 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	migration.mover.ended = unpack_lost;
 	err = app_prepare();
 	if (err == 0)
-		err = worker_inside(&migration.mover, &run.space, NULL, migrate_take_inside,
+		err = worker_inside(&migration.mover, &run.ns, NULL, migrate_take_inside,
 				    json_pack("{ss si si}", "dir", migration.dir, "rounds",
 					      (int)migration.rounds, "upto", (int)upto),
 				    NULL, 0);
@@ -291,8 +291,9 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 	ckpt_round_path(path, size, migration.dir, more ? migration.rounds + 1 : 0);
 	if (err == 0 && more && mkdir(path, 0700) < 0)
 		err = -errno;
-	if (err == 0 && ckpt_round_memory(migration.dir, migration.rounds))
-		err = ckpt_round_link(migration.dir, more ? migration.rounds + 1 : 0, migration.rounds);
+	if (err == 0 && ckpt_round_has_memory(migration.dir, migration.rounds))
+		err = ckpt_round_link_parent(migration.dir, more ? migration.rounds + 1 : 0,
+					     migration.rounds);
 	return err;
 }
 
@@ -321,7 +322,7 @@ static void start_criu_ahead(json_t *args)
 /* Closes `fd` if the request is refused. */
 static bool begin_recv(struct supervisor_request rq, json_t *args, int fd)
 {
-	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.space.init >= 0,
+	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.ns.init >= 0,
 			   "a supervisor that is waiting for images")) {
 		if (fd >= 0)
 			close(fd);

@@ -90,7 +90,7 @@ json_t *unit_observe_processes(const char *cgroup)
 		_procfs_ struct procfs words = procfs_open(*pids ?: -1, "cmdline");
 
 		seen = seen ?: json_pack("{s{} s{} s{}}", "written", "cwd", "named");
-		files_each(pids, note_file, seen);
+		files_for_each(pids, note_file, seen);
 		while (words.file && getdelim(&words.line, &words.size, '\0', words.file) > 0)
 			unit_collect_paths(json_object_get(seen, "named"), words.line);
 	}

@@ -160,7 +160,7 @@ static void make_parents(json_t *list, const char *path, const struct listener_s
 	struct listener_spec dir;
 	char key[OWN_SOCKETS_KEY];
 
-	for (const char *end = runfiles_place(path); end && (end = strchr(end, '/')); end++) {
+	for (const char *end = runfiles_relative_path(path); end && (end = strchr(end, '/')); end++) {
 		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
 		if (own_sockets_read(key, json_object_get(list, key), &dir) && !dir.name.type &&
 		    (is_directly_in_run(key) || may_create(sock, key)))

@@ -45,22 +45,23 @@ const char *data_dir_at(json_t *desc, size_t i)
 
 static uint64_t last_use(struct netd *n, const char *app)
 {
-	const struct kddm_object *latest = data_table_latest(&n->sets, app);
+	const struct kddm_object *latest = data_table_find_latest(&n->sets, app);
 
-	return latest ? data_used_ms(data_of(latest), app) : 0;
+	return latest ? data_last_used_ms(data_record_of_object(latest), app) : 0;
 }
 
-bool data_is_busy(struct netd *n, const struct data_value *v, const char *app)
+bool data_record_is_in_use(struct netd *n, const struct data_value *v, const char *app)
 {
 	const char *owner = v->names[0];
 
 	if (v->idle || !strcmp(owner, app) ||
-	    !(objects_app(&n->sets, owner, NULL, NULL) || objects_move(&n->sets, owner, NULL, NULL)))
+	    !(objects_read_app(&n->sets, owner, NULL, NULL) ||
+	      objects_read_move(&n->sets, owner, NULL, NULL)))
 		return false;
 	return v->used_ms[0] >= last_use(n, owner);
 }
 
-uint64_t data_next_use(struct netd *n, const char *app)
+uint64_t data_next_use_number(struct netd *n, const char *app)
 {
 	const uint64_t last = last_use(n, app), now = realtime_ms();
 
@@ -78,7 +79,7 @@ static const struct service_value *service_of(struct netd *n, const char *app)
 	return obj ? obj->value : NULL;
 }
 
-const char *data_other_service(struct netd *n, const struct data_value *v, const char *app)
+const char *data_find_other_service(struct netd *n, const struct data_value *v, const char *app)
 {
 	for (int i = 0; i < DATA_NAMES && *v->names[i] && strcmp(v->names[i], app) != 0; i++) {
 		const struct service_value *s = service_of(n, v->names[i]);
@@ -97,22 +98,23 @@ static const struct kddm_object *current_at(struct netd *n, const char *node, co
 
 	kddm_for_each(n->sets.data, obj)
 	{
-		if (!strcmp(data_of(obj)->path, dir) && data_is_current(data_entry(data_of(obj), node)))
+		if (!strcmp(data_record_of_object(obj)->path, dir) &&
+		    data_entry_is_current(data_entry(data_record_of_object(obj), node)))
 			return obj;
 	}
 	return NULL;
 }
 
-const char *data_rival_service(struct netd *n, const char *name, const char *dir, const char *node)
+const char *data_find_owning_service(struct netd *n, const char *name, const char *dir, const char *node)
 {
 	const struct kddm_object *obj = data_table_find(&n->sets, name, dir) ?: current_at(n, node, dir);
 
-	return obj ? data_other_service(n, data_of(obj), name) : NULL;
+	return obj ? data_find_other_service(n, data_record_of_object(obj), name) : NULL;
 }
 
 static const char *self(const struct claim *c)
 {
-	return member_self_name(c->netd->member);
+	return member_own_name(c->netd->member);
 }
 
 /* `remedy` may contain one %s, for `name`. Returns -EPERM. */
@@ -137,14 +139,14 @@ __attribute__((format(printf, 5, 6))) static int refuse(struct claim *c, const c
 /* Returns the record of the directory that `node` has at the path, or that has left from there. */
 static const struct kddm_object *record_at(const struct claim *c, const char *node, const char *dir)
 {
-	const uint64_t identity = (uint64_t)field_int(data_look(c->seen, node, dir), "identity");
+	const uint64_t identity = (uint64_t)field_int(data_inspect_directory(c->seen, node, dir), "identity");
 	const struct kddm_object *obj;
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		const struct data_entry *e = data_entry(data_of(obj), node);
+		const struct data_entry *e = data_entry(data_record_of_object(obj), node);
 
-		if (!strcmp(data_of(obj)->path, dir) &&
+		if (!strcmp(data_record_of_object(obj)->path, dir) &&
 		    (e->state || e->incoming || (e->old && (!identity || identity == e->identity))))
 			return obj;
 	}
@@ -155,7 +157,7 @@ static const struct kddm_object *record_at(const struct claim *c, const char *no
 static const char *follow_links(const struct claim *c, const char *node, const char *dir)
 {
 	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--)
-		node = field_string(data_look(c->seen, node, dir), "link") ?: node;
+		node = field_string(data_inspect_directory(c->seen, node, dir), "link") ?: node;
 	return node;
 }
 
@@ -166,12 +168,12 @@ static const char *follow_links(const struct claim *c, const char *node, const c
 static const char *replaced_since_link(const struct claim *c, const char *node, const char *dir)
 {
 	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--) {
-		json_t *look = data_look(c->seen, node, dir), *before;
+		json_t *look = data_inspect_directory(c->seen, node, dir), *before;
 
 		node = field_string(look, "link");
 		if (!node)
 			break;
-		before = json_object_get(data_look(c->seen, node, dir), "before");
+		before = json_object_get(data_inspect_directory(c->seen, node, dir), "before");
 		if (before && field_int(before, "ms") > field_int(look, "link_ms") + LINK_SLACK_MS)
 			return node;
 	}
@@ -211,7 +213,7 @@ static int check_unambiguous(struct claim *c, const char *dir)
 		if (leads_to(c, node, self(c), dir))
 			return 0;
 		if (strcmp(end, node) != 0 && !record_at(c, end, dir) &&
-		    field_int(data_look(c->seen, end, dir), "identity")) {
+		    field_int(data_inspect_directory(c->seen, end, dir), "identity")) {
 			elsewhere = end;
 			from = node;
 		}
@@ -238,7 +240,7 @@ static void adopt_old_copies(const struct claim *c, struct data_value *v, const 
 		struct data_entry *e;
 
 		if (!json_object_get(look, "moved") || !leads_to(c, node, holder, v->path) ||
-		    replaced_since_link(c, node, v->path) || !(e = data_entry_add(v, node)))
+		    replaced_since_link(c, node, v->path) || !(e = data_record_add_entry(v, node)))
 			continue;
 		e->old = OLD_KEPT;
 		e->old_ms = (uint64_t)field_int(look, "link_ms");
@@ -252,7 +254,7 @@ static void adopt_old_copies(const struct claim *c, struct data_value *v, const 
 
 static int new_record(struct claim *c, const char *dir, const char *node, struct data_value *v)
 {
-	json_t *look = data_look(c->seen, node, dir);
+	json_t *look = data_inspect_directory(c->seen, node, dir);
 	const bool here = !strcmp(node, self(c));
 
 	if (here && !look)
@@ -270,7 +272,7 @@ static int new_record(struct claim *c, const char *dir, const char *node, struct
 		return refuse(c, dir, DATA_UNSETTLED_REMEDY, "", "on %s, " DATA_UNSETTLED_REASON, node);
 	*v = (struct data_value){.generation = 1, .since_ms = realtime_ms()};
 	strcpy(v->path, dir);
-	data_entry_add(v, node)->state = look ? DATA_ARRIVED : DATA_PRESUMED;
+	data_record_add_entry(v, node)->state = look ? DATA_ARRIVED : DATA_PRESUMED;
 	adopt_old_copies(c, v, node);
 	return 0;
 }
@@ -295,17 +297,18 @@ static const char *new_overlap(const struct claim *c, const struct data_value *v
  */
 static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	const struct data_entry *e = data_entry(data_of(obj), c->node);
-	const char *owner = data_of(obj)->names[0], *dir = *e->node ? new_overlap(c, data_of(obj)) : NULL;
-	const bool same = dir && !strcmp(dir, data_of(obj)->path);
+	const struct data_entry *e = data_entry(data_record_of_object(obj), c->node);
+	const char *owner = data_record_of_object(obj)->names[0],
+		   *dir = *e->node ? new_overlap(c, data_record_of_object(obj)) : NULL;
+	const bool same = dir && !strcmp(dir, data_record_of_object(obj)->path);
 	struct data_value v;
 
 	if (!dir || (!same && !e->state && !e->incoming) || (c->job && !same && e->state != DATA_STALE))
 		return 0;
 	object_read(obj, &v, sizeof(v));
 	if (same)
-		data_entry_add(&v, c->node)->old = OLD_NONE;
-	else if (data_is_busy(c->netd, &v, c->app))
+		data_record_add_entry(&v, c->node)->old = OLD_NONE;
+	else if (data_record_is_in_use(c->netd, &v, c->app))
 		return refuse(c, dir, "give each application its own directory", "",
 			      "overlaps a data directory of application %s", owner);
 	else if (v.generation == 1)
@@ -326,7 +329,7 @@ static int check_new_name(struct claim *c, const struct data_value *v, const cha
 	if (data_entry(v, node)->incoming)
 		return refuse(c, v->path, "try again in a moment", "",
 			      "application %s is bringing its directory with this path to %s", owner, node);
-	if (c->running || !(json_object_get(data_look(c->seen, self(c), v->path), "before") ||
+	if (c->running || !(json_object_get(data_inspect_directory(c->seen, self(c), v->path), "before") ||
 			    (strchr(owner, '@') && strchr(c->app, '@'))))
 		return 0;
 	return refuse(c, v->path, "use that name or another directory; " FORGET, owner,
@@ -338,20 +341,20 @@ static int check_earlier_name(struct claim *c, const struct data_value *v)
 {
 	const struct kddm_object *local = current_at(c->netd, self(c), v->path);
 
-	if (!local || data_of(local) == v || !strcmp(v->names[0], c->app))
+	if (!local || data_record_of_object(local) == v || !strcmp(v->names[0], c->app))
 		return 0;
 	return refuse(c, v->path,
 		      "start it on that node, or run `netctl data forget %s` to use this node's directory",
 		      c->app,
 		      "on this node, the path belongs to application %s, but this name has used the "
 		      "directory on %s",
-		      data_of(local)->names[0], data_current(v)->node);
+		      data_record_of_object(local)->names[0], data_record_current_entry(v)->node);
 }
 
 /* A service keeps its directory between two starts. While it is stopped, it lends it, but not to a service. */
 static int check_service(struct claim *c, const struct data_value *v)
 {
-	const char *other = data_other_service(c->netd, v, c->app);
+	const char *other = data_find_other_service(c->netd, v, c->app);
 
 	if (!other || c->running ||
 	    (service_of(c->netd, other)->goal != SERVICE_RUN && !service_of(c->netd, c->app)))
@@ -372,13 +375,13 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 		*obj = record_at(c, node, dir);
 		if (!*obj)
 			return new_record(c, dir, node, v);
-		if (check_new_name(c, data_of(*obj), node) < 0)
+		if (check_new_name(c, data_record_of_object(*obj), node) < 0)
 			return -EPERM;
-	} else if (check_earlier_name(c, data_of(*obj)) < 0) {
+	} else if (check_earlier_name(c, data_record_of_object(*obj)) < 0) {
 		return -EPERM;
 	}
 	object_read(*obj, v, sizeof(*v));
-	if (!data_current(v) || data_is_busy(c->netd, v, c->app))
+	if (!data_record_current_entry(v) || data_record_is_in_use(c->netd, v, c->app))
 		return refuse(c, dir, "stop that application, or give each application its own directory", "",
 			      "application %s uses this directory", v->names[0]);
 	return check_service(c, v);
@@ -396,7 +399,7 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 
 	if (resolve(c, dir, &obj, &v) < 0)
 		return -EPERM;
-	current = data_current(&v);
+	current = data_record_current_entry(&v);
 	if (*c->node && strcmp(c->node, current->node) != 0)
 		return refuse(c, dir, "`netctl data` shows where each one is", "",
 			      "not on the same node as the other data directories");
@@ -407,9 +410,9 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 	/* A start that waits for another node asks again and again, and must not write each time. */
 	fresh = obj && !strcmp(v.names[0], c->app) &&
 		v.used_ms[0] == (here ? c->used_ms : last_use(c->netd, c->app));
-	data_use(&v, c->app, used_ms, data_other_service(c->netd, &v, c->app));
+	data_record_note_use(&v, c->app, used_ms, data_find_other_service(c->netd, &v, c->app));
 	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
-		data_entry_add(&v, c->node)->state = DATA_ARRIVED;
+		data_record_add_entry(&v, c->node)->state = DATA_ARRIVED;
 	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;
 }
 
@@ -422,7 +425,8 @@ static int idle_fill(struct claim *c, struct kddm_batch *b)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (data_of(obj)->idle || strcmp(data_of(obj)->names[0], c->app) != 0)
+		if (data_record_of_object(obj)->idle ||
+		    strcmp(data_record_of_object(obj)->names[0], c->app) != 0)
 			continue;
 		object_read(obj, &v, sizeof(v));
 		v.idle = true;
@@ -446,7 +450,7 @@ static int claim_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	if (!data_dir_at(c->desc, 0))
 		return idle_fill(c, b);
-	used_ms = data_next_use(c->netd, c->app);
+	used_ms = data_next_use_number(c->netd, c->app);
 	*c->node = '\0';
 	data_for_each_dir(c->desc, i, dir)
 	{
@@ -495,10 +499,10 @@ static void await_tasks(void *arg)
 		const struct kddm_object *obj = data_table_find(&c->netd->sets, c->app, dir);
 		const int err = data_settle_error(dir);
 
-		if (!obj || !data_task(data_entry(data_of(obj), self(c))))
+		if (!obj || !data_entry_pending_task(data_entry(data_record_of_object(obj), self(c))))
 			continue;
 		if (!err) {
-			later_call(c->netd->loop, POLL_MS, await_tasks, c);
+			deferred_call_schedule(c->netd->loop, POLL_MS, await_tasks, c);
 			return;
 		}
 		if (err == -DATA_EFOREIGN)
@@ -550,17 +554,18 @@ static bool knows_all(struct netd *n, const char *app, json_t *desc)
 	return true;
 }
 
-void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg)
+void data_claim_directories(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg)
 {
 	struct app_value v = {0};
 	struct claim *c;
 
-	if (!desc || !(data_dir_at(desc, 0) || data_table_latest(&n->sets, app)) || !data_table_is_used(n)) {
+	if (!desc || !(data_dir_at(desc, 0) || data_table_find_latest(&n->sets, app)) ||
+	    !data_table_is_used(n)) {
 		if (done)
 			done(arg, NULL, NULL);
 		return;
 	}
-	objects_app(&n->sets, app, &v, NULL);
+	objects_read_app(&n->sets, app, &v, NULL);
 	c = must(malloc(sizeof(*c)));
 	*c = (struct claim){
 		.next = claims, .netd = n, .desc = json_deep_copy(desc), .done = done, .arg = arg};
@@ -571,10 +576,10 @@ void data_claim(struct netd *n, const char *app, json_t *desc, data_claim_fn *do
 	if (knows_all(n, app, desc))
 		on_surveyed(c, NULL);
 	else
-		data_survey(n, json_object_get(desc, "data"), false, on_surveyed, c);
+		data_survey_nodes(n, json_object_get(desc, "data"), false, on_surveyed, c);
 }
 
-bool data_adopt(struct netd *n, const char *app, json_t *desc)
+bool data_record_running_app(struct netd *n, const char *app, json_t *desc)
 {
 	const struct claim *c = claims;
 
@@ -583,6 +588,6 @@ bool data_adopt(struct netd *n, const char *app, json_t *desc)
 	while (c && strcmp(c->app, app) != 0)
 		c = c->next;
 	if (!c)
-		data_claim(n, app, desc, NULL, NULL);
+		data_claim_directories(n, app, desc, NULL, NULL);
 	return false;
 }

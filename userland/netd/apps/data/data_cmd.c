@@ -32,12 +32,12 @@ struct command {
 
 static bool is_up(struct netd *n, const char *node)
 {
-	return member_alive(n->member, member_find(n->member, node));
+	return member_node_is_alive(n->member, member_find_node(n->member, node));
 }
 
 static bool selects(const struct command *c, const struct data_value *v)
 {
-	return (!c->app || data_has_name(v, c->app)) && (!c->dir || !strcmp(v->path, c->dir));
+	return (!c->app || data_record_has_name(v, c->app)) && (!c->dir || !strcmp(v->path, c->dir));
 }
 
 /* ---- listing ---- */
@@ -53,7 +53,7 @@ static json_t *row(const struct data_value *v, const char *node, const char *suf
 	return json_pack("{ss ss ss ss+ ss so sO? so so}", "app", v->names[0], "dir", v->path, "node", node,
 			 "path", path ?: v->path, path ? "" : suffix, "state", state, "generation",
 			 generation ? json_integer((json_int_t)generation) : json_null(), "bytes",
-			 json_object_get(look, "bytes"), "since", ctl_time(since_ms), "earlier_apps",
+			 json_object_get(look, "bytes"), "since", ctl_time_to_json(since_ms), "earlier_apps",
 			 earlier);
 }
 
@@ -67,7 +67,7 @@ static bool is_unmoved(const struct data_entry *e, json_t *look)
 
 static json_t *old_row(const struct command *c, const struct data_value *v, const struct data_entry *e)
 {
-	json_t *look = data_look(c->seen, e->node, v->path);
+	json_t *look = data_inspect_directory(c->seen, e->node, v->path);
 	const bool unmoved = is_unmoved(e, look);
 
 	return row(v, e->node, unmoved ? "" : DATA_MOVED, "old", e->old_generation, e->old_ms,
@@ -77,9 +77,9 @@ static json_t *old_row(const struct command *c, const struct data_value *v, cons
 /* The user may have deleted the copy, which only a node that is up can tell. */
 static bool has_old_copy(const struct command *c, const struct data_value *v, const struct data_entry *e)
 {
-	json_t *look = data_look(c->seen, e->node, v->path);
+	json_t *look = data_inspect_directory(c->seen, e->node, v->path);
 
-	return e->old == OLD_KEPT && !data_is_current(e) &&
+	return e->old == OLD_KEPT && !data_entry_is_current(e) &&
 	       (!look || is_unmoved(e, look) || json_object_get(look, "moved"));
 }
 
@@ -101,24 +101,25 @@ static void list_replaced(json_t *rows, const struct data_value *v, const char *
 
 static uint64_t seen_identity(const struct command *c, const struct data_value *v)
 {
-	return (uint64_t)field_int(data_look(c->seen, data_current(v)->node, v->path), "identity");
+	return (uint64_t)field_int(
+		data_inspect_directory(c->seen, data_record_current_entry(v)->node, v->path), "identity");
 }
 
 static const char *current_state(const struct command *c, const struct data_value *v)
 {
-	const struct data_entry *current = data_current(v);
+	const struct data_entry *current = data_record_current_entry(v);
 
 	if (!is_up(c->netd, current->node))
 		return "unreachable";
-	if (data_look(c->seen, current->node, v->path) && !seen_identity(c, v))
+	if (data_inspect_directory(c->seen, current->node, v->path) && !seen_identity(c, v))
 		return "missing";
 	return data_is_foreign(current, seen_identity(c, v)) ? "foreign" : "current";
 }
 
 static void list_record(const struct command *c, const struct data_value *v, json_t *rows)
 {
-	const struct data_entry *current = data_current(v);
-	json_t *look = current ? data_look(c->seen, current->node, v->path) : NULL;
+	const struct data_entry *current = data_record_current_entry(v);
+	json_t *look = current ? data_inspect_directory(c->seen, current->node, v->path) : NULL;
 	const char *node;
 
 	if (!current)
@@ -133,7 +134,7 @@ static void list_record(const struct command *c, const struct data_value *v, jso
 	}
 	/* A replaced directory outlasts its node's entry. */
 	json_object_foreach(c->seen, node, look)
-		list_replaced(rows, v, node, data_look(c->seen, node, v->path), DATA_BEFORE);
+		list_replaced(rows, v, node, data_inspect_directory(c->seen, node, v->path), DATA_BEFORE);
 }
 
 static int by_owner(const void *a, const void *b)
@@ -145,11 +146,12 @@ static int by_owner(const void *a, const void *b)
 
 static int plan_list(struct command *c, struct kddm_batch *b)
 {
-	_free_ const struct data_value **all = must(calloc(kddm_count(c->netd->sets.data) + 1, sizeof(*all)));
+	_free_ const struct data_value **all =
+		must(calloc(kddm_count_objects(c->netd->sets.data) + 1, sizeof(*all)));
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(c->netd->sets.data, obj) all[n++] = data_of(obj);
+	kddm_for_each(c->netd->sets.data, obj) all[n++] = data_record_of_object(obj);
 	qsort(all, n, sizeof(*all), by_owner);
 	for (size_t i = 0; i < n; i++)
 		list_record(c, all[i], c->result);
@@ -160,7 +162,8 @@ static int plan_list(struct command *c, struct kddm_batch *b)
 
 static bool can_return(const struct command *c, const struct data_value *v, const struct data_entry *e)
 {
-	return has_old_copy(c, v, e) && !data_task(e) && data_look(c->seen, e->node, v->path);
+	return has_old_copy(c, v, e) && !data_entry_pending_task(e) &&
+	       data_inspect_directory(c->seen, e->node, v->path);
 }
 
 /* Returns the node with the chosen or the newest copy, or NULL after failing the request. */
@@ -185,16 +188,16 @@ static bool uses_current_copy(struct netd *n, const struct data_value *v)
 {
 	struct app_value app;
 
-	return objects_move(&n->sets, v->names[0], NULL, NULL) ||
-	       (objects_app(&n->sets, v->names[0], &app, NULL) &&
-		!strcmp(member_name(n->member, app.node), data_current(v)->node));
+	return objects_read_move(&n->sets, v->names[0], NULL, NULL) ||
+	       (objects_read_app(&n->sets, v->names[0], &app, NULL) &&
+		!strcmp(member_node_name(n->member, app.node), data_record_current_entry(v)->node));
 }
 
 static int revert_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj,
 			 const char *node)
 {
-	const struct data_entry *e = data_entry(data_of(obj), node);
-	const char *from = data_current(data_of(obj))->node;
+	const struct data_entry *e = data_entry(data_record_of_object(obj), node);
+	const char *from = data_record_current_entry(data_record_of_object(obj))->node;
 	struct data_value v;
 	json_t *o;
 
@@ -213,23 +216,24 @@ static int revert_record(struct command *c, struct kddm_batch *b, const struct k
 	json_object_update_new(o, json_pack("{ss sI}", "from", from, "from_generation",
 					    (json_int_t)v.generation));
 	json_array_append_new(c->result, o);
-	data_revert(&v, node, realtime_ms());
+	data_record_revert(&v, node, realtime_ms());
 	return data_table_put(b, &c->netd->sets, obj, &v);
 }
 
 /* The directories of the application's last start return together, so that they match. */
 static int plan_revert(struct command *c, struct kddm_batch *b)
 {
-	const struct kddm_object *obj = data_table_latest(&c->netd->sets, c->app);
-	const struct data_value *latest = obj ? data_of(obj) : NULL;
+	const struct kddm_object *obj = data_table_find_latest(&c->netd->sets, c->app);
+	const struct data_value *latest = obj ? data_record_of_object(obj) : NULL;
 	const char *node = latest ? choose_copy(c, latest) : NULL;
 	int err = node ? 0 : -EPERM;
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (!err && selects(c, data_of(obj)) &&
-		    data_used_ms(data_of(obj), c->app) == data_used_ms(latest, c->app) &&
-		    data_current(data_of(obj)))
+		if (!err && selects(c, data_record_of_object(obj)) &&
+		    data_last_used_ms(data_record_of_object(obj), c->app) ==
+			    data_last_used_ms(latest, c->app) &&
+		    data_record_current_entry(data_record_of_object(obj)))
 			err = revert_record(c, b, obj, node);
 	}
 	return err ?: field_true(c->args, "dry_run") ? KDDM_NO_CHANGE : 0;
@@ -240,12 +244,13 @@ static int plan_revert(struct command *c, struct kddm_batch *b)
 static int prune_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
 	const size_t before = json_array_size(c->result);
-	const struct data_entry *current = data_current(data_of(obj));
+	const struct data_entry *current = data_record_current_entry(data_record_of_object(obj));
 	struct data_value v;
 
 	object_read(obj, &v, sizeof(v));
 	for (struct data_entry *e = v.entries; e < v.entries + DATA_NODES; e++) {
-		if (e->old != OLD_KEPT || data_is_current(e) || (c->node && strcmp(e->node, c->node) != 0))
+		if (e->old != OLD_KEPT || data_entry_is_current(e) ||
+		    (c->node && strcmp(e->node, c->node) != 0))
 			continue;
 		json_array_append_new(c->result, old_row(c, &v, e));
 		e->old = OLD_PRUNED;
@@ -253,7 +258,7 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	if (json_array_size(c->result) == before)
 		return 0;
 	if (current && seen_identity(c, &v) && !data_is_foreign(current, seen_identity(c, &v)) &&
-	    !objects_move(&c->netd->sets, v.names[0], NULL, NULL))
+	    !objects_read_move(&c->netd->sets, v.names[0], NULL, NULL))
 		return data_table_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request, CTL_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
@@ -270,10 +275,10 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (!err && selects(c, data_of(obj)))
+		if (!err && selects(c, data_record_of_object(obj)))
 			err = prune_record(c, b, obj);
 	}
-	if (!err && c->node && !json_array_size(c->result) && !member_find(c->netd->member, c->node)) {
+	if (!err && c->node && !json_array_size(c->result) && !member_find_node(c->netd->member, c->node)) {
 		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: no such node", c->node);
 		return -EPERM;
 	}
@@ -284,8 +289,8 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 
 static int accept_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	const struct data_entry *current = data_current(data_of(obj));
-	const uint64_t identity = seen_identity(c, data_of(obj));
+	const struct data_entry *current = data_record_current_entry(data_record_of_object(obj));
+	const uint64_t identity = seen_identity(c, data_record_of_object(obj));
 	struct data_value v;
 
 	object_read(obj, &v, sizeof(v));
@@ -296,9 +301,9 @@ static int accept_record(struct command *c, struct kddm_batch *b, const struct k
 	}
 	if (!data_is_foreign(current, identity))
 		return 0;
-	data_accept(&v, identity, realtime_ms());
+	data_record_accept_copy(&v, identity, realtime_ms());
 	json_array_append_new(c->result, row(&v, current->node, "", "current", v.generation, v.since_ms,
-					     data_look(c->seen, current->node, v.path)));
+					     data_inspect_directory(c->seen, current->node, v.path)));
 	return data_table_put(b, &c->netd->sets, obj, &v);
 }
 
@@ -309,7 +314,8 @@ static int plan_accept(struct command *c, struct kddm_batch *b)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (!err && selects(c, data_of(obj)) && data_current(data_of(obj)))
+		if (!err && selects(c, data_record_of_object(obj)) &&
+		    data_record_current_entry(data_record_of_object(obj)))
 			err = accept_record(c, b, obj);
 	}
 	return err ?: json_array_size(c->result) ? 0 : KDDM_NO_CHANGE;
@@ -322,7 +328,7 @@ static const char *unsettled_node(struct netd *n, const struct data_value *v)
 {
 	data_for_each_entry(v, e)
 	{
-		if ((e->state == DATA_STALE || e->incoming) && member_find(n->member, e->node))
+		if ((e->state == DATA_STALE || e->incoming) && member_find_node(n->member, e->node))
 			return e->node;
 	}
 	return NULL;
@@ -333,13 +339,13 @@ static int forget_record(struct command *c, struct kddm_batch *b, const struct k
 	struct data_value v;
 
 	object_read(obj, &v, sizeof(v));
-	if (!strcmp(v.names[0], c->app) && data_is_busy(c->netd, &v, "")) {
+	if (!strcmp(v.names[0], c->app) && data_record_is_in_use(c->netd, &v, "")) {
 		ctl_fail(c->request, CTL_FAILED, "stop the application first", "%s is running with %s",
 			 c->app, v.path);
 		return -EPERM;
 	}
 	list_record(c, &v, c->result);
-	data_drop_name(&v, c->app);
+	data_record_drop_name(&v, c->app);
 	if (!*v.names[0] && unsettled_node(c->netd, &v)) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "bring that node up, repair its disk, or remove it with `netctl leave`",
@@ -359,7 +365,7 @@ static int plan_forget(struct command *c, struct kddm_batch *b)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (!err && selects(c, data_of(obj)))
+		if (!err && selects(c, data_record_of_object(obj)))
 			err = forget_record(c, b, obj);
 	}
 	return err;
@@ -381,9 +387,10 @@ static bool has_tasks(const struct command *c)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		data_for_each_entry(data_of(obj), e)
+		data_for_each_entry(data_record_of_object(obj), e)
 		{
-			if (data_task(e) && selects(c, data_of(obj)) && is_up(c->netd, e->node))
+			if (data_entry_pending_task(e) && selects(c, data_record_of_object(obj)) &&
+			    is_up(c->netd, e->node))
 				return true;
 		}
 	}
@@ -395,10 +402,10 @@ static void await_nodes(void *arg)
 	struct command *c = arg;
 
 	if (c->netd->apps && c->plan != plan_forget && has_tasks(c) && c->tries++ < SETTLE_MS / POLL_MS) {
-		later_call(c->netd->loop, POLL_MS, await_nodes, c);
+		deferred_call_schedule(c->netd->loop, POLL_MS, await_nodes, c);
 		return;
 	}
-	ctl_ok(c->request, json_incref(c->result));
+	ctl_reply_ok(c->request, json_incref(c->result));
 	command_free(c);
 }
 
@@ -427,8 +434,9 @@ static json_t *selected_paths(const struct command *c)
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		if (selects(c, data_of(obj)) && data_current(data_of(obj)))
-			json_array_append_new(paths, json_string(data_of(obj)->path));
+		if (selects(c, data_record_of_object(obj)) &&
+		    data_record_current_entry(data_record_of_object(obj)))
+			json_array_append_new(paths, json_string(data_record_of_object(obj)->path));
 	}
 	return paths;
 }
@@ -448,7 +456,7 @@ static void plan_and_write(struct command *c)
 	}
 	kddm_batch_free(b);
 	if (err == KDDM_NO_CHANGE)
-		ctl_ok(c->request, json_incref(c->result));
+		ctl_reply_ok(c->request, json_incref(c->result));
 	else if (err == -ENOENT)
 		ctl_fail(c->request, CTL_FAILED, LISTED,
 			 "%s: the cluster knows no data directory %s%sof this application", c->app,
@@ -486,8 +494,9 @@ static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 	}
 	paths = selected_paths(c);
 	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
-	if (json_array_size(paths) && (plan != plan_list || field_true(args, "sizes")) && ctl_uid(r) == 0)
-		data_survey(n, paths, true, on_surveyed, c);
+	if (json_array_size(paths) && (plan != plan_list || field_true(args, "sizes")) &&
+	    ctl_caller_uid(r) == 0)
+		data_survey_nodes(n, paths, true, on_surveyed, c);
 	else
 		on_surveyed(c, NULL);
 	json_decref(paths);
@@ -525,7 +534,7 @@ static void on_located(void *arg, const char *node, json_t *error)
 	if (error)
 		ctl_fail(arg, CTL_FAILED, field_string(error, "remedy"), "%s", field_text(error, "error"));
 	else
-		ctl_ok(arg, json_pack("[{ss*}]", "node", node));
+		ctl_reply_ok(arg, json_pack("[{ss*}]", "node", node));
 }
 
 static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
@@ -535,9 +544,9 @@ static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
 	json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), app));
 	struct app_value v;
 
-	if (apps_settled(n) && objects_app(&n->sets, app, &v, NULL) && v.node == member_self(n->member) &&
-	    !objects_move(&n->sets, app, NULL, NULL))
-		data_claim(n, app, desc, on_located, r);
+	if (apps_are_settled(n) && objects_read_app(&n->sets, app, &v, NULL) &&
+	    v.node == member_own_number(n->member) && !objects_read_move(&n->sets, app, NULL, NULL))
+		data_claim_directories(n, app, desc, on_located, r);
 	else
 		on_located(r, NULL, NULL);
 }

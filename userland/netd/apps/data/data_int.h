@@ -31,13 +31,13 @@ const char *data_dir_at(json_t *desc, size_t i);
 
 /* data_claim.c */
 /* Returns true if an application other than `app` runs or is starting with the directory. */
-bool data_is_busy(struct netd *n, const struct data_value *v, const char *app);
+bool data_record_is_in_use(struct netd *n, const struct data_value *v, const char *app);
 /* Returns the name under which a declared service, other than that of `app`, has used the directory after `app`, or NULL. */
-const char *data_other_service(struct netd *n, const struct data_value *v, const char *app);
+const char *data_find_other_service(struct netd *n, const struct data_value *v, const char *app);
 /* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
-uint64_t data_next_use(struct netd *n, const char *app);
+uint64_t data_next_use_number(struct netd *n, const char *app);
 /* Returns true if the table knows all directories. Otherwise begins to record them. */
-bool data_adopt(struct netd *n, const char *app, json_t *desc);
+bool data_record_running_app(struct netd *n, const char *app, json_t *desc);
 
 /* data_settle.c */
 /* Returns the error of the last attempt at this node's task for `dir`, or 0. */
@@ -55,10 +55,11 @@ int data_settle_error(const char *dir);
  *   moved, before  {"path","bytes"?,"ms"} if DIR.moved or DIR.before exists
  *   before-N       the same for DIR.before-N
  */
-void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen), void *arg);
+void data_survey_nodes(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen),
+		       void *arg);
 int data_survey_start(struct netd *n);
 
-static inline json_t *data_look(json_t *seen, const char *node, const char *dir)
+static inline json_t *data_inspect_directory(json_t *seen, const char *node, const char *dir)
 {
 	return json_object_get(json_object_get(seen, node), dir);
 }

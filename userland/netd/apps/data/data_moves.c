@@ -10,22 +10,22 @@
 
 static const char *self(struct netd *n)
 {
-	return member_self_name(n->member);
+	return member_own_name(n->member);
 }
 
-const char *data_node_of(struct netd *n, const char *app, json_t *desc)
+const char *data_find_current_node(struct netd *n, const char *app, json_t *desc)
 {
 	return data_dir_at(desc, 0) ? data_table_node(&n->sets, app, data_dir_at(desc, 0)) : NULL;
 }
 
-bool data_is_here(struct netd *n, const char *app, json_t *desc)
+bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc)
 {
-	return !strcmp(data_node_of(n, app, desc) ?: "", self(n));
+	return !strcmp(data_find_current_node(n, app, desc) ?: "", self(n));
 }
 
 /* ---- blockers ---- */
 
-json_t *data_identities(struct netd *n, const char *app, json_t *desc)
+json_t *data_read_identities(struct netd *n, const char *app, json_t *desc)
 {
 	json_t *all = json_object();
 	const char *dir;
@@ -33,9 +33,9 @@ json_t *data_identities(struct netd *n, const char *app, json_t *desc)
 	data_for_each_dir(desc, i, dir)
 	{
 		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
-		const struct data_entry *e = obj ? data_entry(data_of(obj), self(n)) : NULL;
+		const struct data_entry *e = obj ? data_entry(data_record_of_object(obj), self(n)) : NULL;
 
-		if (e && data_is_current(e))
+		if (e && data_entry_is_current(e))
 			json_object_set_new(all, dir, json_integer((json_int_t)e->identity));
 	}
 	return all;
@@ -43,7 +43,7 @@ json_t *data_identities(struct netd *n, const char *app, json_t *desc)
 
 static bool is_record_of(const struct data_value *v, const char *app, const char *dir)
 {
-	return data_has_name(v, app) && !strcmp(v->path, dir);
+	return data_record_has_name(v, app) && !strcmp(v->path, dir);
 }
 
 static void add_refusal(json_t *refusals, const char *dir, json_t *reason, json_t *remedy)
@@ -59,7 +59,7 @@ static void check_record(struct netd *n, const struct data_value *v, const char 
 	const char *owner = v->names[0];
 	const bool ours = is_record_of(v, app, dir), occupies = e->state || e->incoming;
 
-	if ((ours || occupies) && data_is_busy(n, v, app))
+	if ((ours || occupies) && data_record_is_in_use(n, v, app))
 		add_refusal(refusals, dir,
 			    json_sprintf("%s: application %s uses this directory, or a part of it", node,
 					 owner),
@@ -92,8 +92,8 @@ void data_check_target(struct netd *n, const char *app, json_t *desc, const char
 	{
 		kddm_for_each(n->sets.data, obj)
 		{
-			if (data_dirs_overlap(data_of(obj)->path, dir))
-				check_record(n, data_of(obj), app, dir, node, refusals);
+			if (data_dirs_overlap(data_record_of_object(obj)->path, dir))
+				check_record(n, data_record_of_object(obj), app, dir, node, refusals);
 		}
 	}
 }
@@ -118,7 +118,8 @@ static bool is_ready(struct netd *n, const char *app, json_t *desc, const char *
 	json_decref(refusals);
 	kddm_for_each(n->sets.data, obj)
 	{
-		ready &= !(data_has_name(data_of(obj), app) && data_entry(data_of(obj), node)->incoming);
+		ready &= !(data_record_has_name(data_record_of_object(obj), app) &&
+			   data_entry(data_record_of_object(obj), node)->incoming);
 	}
 	return ready;
 }
@@ -137,24 +138,25 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 	/* A start has found the directory missing or foreign, which a restore remedies. */
 	if (!strcmp(node, self(n)) && data_entry(&v, node)->state == DATA_ARRIVED &&
 	    (data_settle_error(dir) == -ENOENT || data_settle_error(dir) == -DATA_EFOREIGN))
-		data_entry_add(&v, node)->state = DATA_CURRENT;
-	if (data_task(data_entry(&v, node)) || (!follows && data_task(data_entry(&v, self(n)))))
+		data_record_add_entry(&v, node)->state = DATA_CURRENT;
+	if (data_entry_pending_task(data_entry(&v, node)) ||
+	    (!follows && data_entry_pending_task(data_entry(&v, self(n)))))
 		return -EAGAIN;
-	e = data_entry_add(&v, node);
-	if (!e || (follows && !data_is_current(e)))
+	e = data_record_add_entry(&v, node);
+	if (!e || (follows && !data_entry_is_current(e)))
 		return -EAGAIN;
 	if (follows)
 		e->state =
 			DATA_ARRIVED; /* as at any start, because the user may have replaced the directory */
 	else
 		e->incoming = INCOMING_PENDING;
-	data_use(&v, app, used_ms, data_other_service(n, &v, app));
+	data_record_note_use(&v, app, used_ms, data_find_other_service(n, &v, app));
 	return data_table_put(b, &n->sets, obj, &v);
 }
 
 static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc, const char *node)
 {
-	const uint64_t used_ms = data_next_use(n, app);
+	const uint64_t used_ms = data_next_use_number(n, app);
 	int err = is_ready(n, app, desc, node) ? 0 : -EAGAIN;
 	const char *dir;
 
@@ -170,7 +172,7 @@ int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app,
 {
 	if (!data_table_is_used(n))
 		return 0;
-	return data_adopt(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
+	return data_record_running_app(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
 }
 
 int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
@@ -186,13 +188,13 @@ bool data_is_expected(struct netd *n, const char *app)
 
 	kddm_for_each(n->sets.data, obj)
 	{
-		if (is_pending(data_of(obj), app, self(n)))
+		if (is_pending(data_record_of_object(obj), app, self(n)))
 			return true;
 	}
 	return false;
 }
 
-int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
+int data_commit_switchover(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
 	const struct kddm_object *obj;
 	struct data_value v;
@@ -200,10 +202,10 @@ int data_switch_over(struct kddm_batch *b, struct netd *n, const char *app, bool
 
 	kddm_for_each(n->sets.data, obj)
 	{
-		if (err || !is_pending(data_of(obj), app, self(n)))
+		if (err || !is_pending(data_record_of_object(obj), app, self(n)))
 			continue;
 		object_read(obj, &v, sizeof(v));
-		data_switch(&v, self(n), restored, realtime_ms());
+		data_record_switch_node(&v, self(n), restored, realtime_ms());
 		err = data_table_put(b, &n->sets, obj, &v);
 	}
 	return err;
@@ -224,9 +226,11 @@ static int arrival_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = a->netd;
 	struct app_value v;
 
-	if (!n->apps || !objects_app(&n->sets, a->app, &v, NULL) || v.node != member_self(n->member))
+	if (!n->apps || !objects_read_app(&n->sets, a->app, &v, NULL) ||
+	    v.node != member_own_number(n->member))
 		return -ESRCH;
-	return data_is_expected(n, a->app) ? data_switch_over(b, n, a->app, a->restored) : KDDM_NO_CHANGE;
+	return data_is_expected(n, a->app) ? data_commit_switchover(b, n, a->app, a->restored)
+					   : KDDM_NO_CHANGE;
 }
 
 static void on_arrived(void *arg, int status, uint64_t index)
@@ -236,15 +240,15 @@ static void on_arrived(void *arg, int status, uint64_t index)
 
 	if (n->apps) {
 		json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), a->app));
-		const char *node = data_node_of(n, a->app, desc);
+		const char *node = data_find_current_node(n, a->app, desc);
 
 		a->done(a->arg, status ?: node && strcmp(node, self(n)) != 0 ? -ESTALE : 0);
 	}
 	free(a);
 }
 
-void data_arrive(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
-		 void *arg)
+void data_record_arrival(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
+			 void *arg)
 {
 	static const struct kddm_write write = {.fill = arrival_fill, .done = on_arrived};
 	struct arrival *a = must(malloc(sizeof(*a)));
@@ -265,10 +269,10 @@ int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app,
 	{
 		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
 
-		if (err || !obj || data_entry(data_of(obj), self(n))->state != DATA_STALE)
+		if (err || !obj || data_entry(data_record_of_object(obj), self(n))->state != DATA_STALE)
 			continue;
 		object_read(obj, &v, sizeof(v));
-		data_take_back(&v, self(n));
+		data_record_undo_switch(&v, self(n));
 		err = data_table_put(b, &n->sets, obj, &v);
 	}
 	return err;

@@ -85,7 +85,7 @@ static int done_fill(void *arg, struct kddm_batch *b)
 	if (!obj)
 		return KDDM_NO_CHANGE;
 	object_read(obj, &v, sizeof(v));
-	data_task_done(&v, t->entry.node, t->identity);
+	data_entry_complete_task(&v, t->entry.node, t->identity);
 	return data_table_put(b, &t->netd->sets, obj, &v);
 }
 
@@ -170,7 +170,7 @@ static void on_task_run(uv_work_t *work, int status)
 
 static void task_begin(struct netd *n, const struct kddm_object *obj, const struct data_entry *e)
 {
-	const struct data_value *v = data_of(obj);
+	const struct data_value *v = data_record_of_object(obj);
 	struct task *t = task_find(v->path);
 
 	if (t && !t->retry_at_ms)
@@ -192,7 +192,7 @@ static void task_begin(struct netd *n, const struct kddm_object *obj, const stru
 			   .version = obj->version,
 			   .err = t->err};
 	strcpy(t->dir, v->path);
-	strcpy(t->current, (data_current(v) ?: e)->node);
+	strcpy(t->current, (data_record_current_entry(v) ?: e)->node);
 	uv_queue_work(n->loop, &t->work, run_task, on_task_run);
 }
 
@@ -203,8 +203,8 @@ static bool is_undecided(struct netd *n, const struct data_value *v)
 {
 	const char *app = v->names[0];
 
-	return objects_move(&n->sets, app, NULL, NULL) ||
-	       (data_entry(v, member_self_name(n->member))->incoming == INCOMING_PENDING &&
+	return objects_read_move(&n->sets, app, NULL, NULL) ||
+	       (data_entry(v, member_own_name(n->member))->incoming == INCOMING_PENDING &&
 		(underway_is(n, app, UNDERWAY_RESTART) ||
 		 supervisor_state(supervisors_find(apps_supervisors(n->apps), app)) == SUPERVISOR_RESTORED));
 }
@@ -216,11 +216,12 @@ static void adopt_running(struct netd *n, const char *app)
 	enum supervisor_state state = supervisor_state(k);
 	struct app_value v;
 
-	if (!data_dir_at(supervisor_hello(k), 0) || !objects_app(&n->sets, app, &v, NULL) || v.rules.job ||
-	    state == SUPERVISOR_STARTING || state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
+	if (!data_dir_at(supervisor_hello(k), 0) || !objects_read_app(&n->sets, app, &v, NULL) ||
+	    v.rules.job || state == SUPERVISOR_STARTING || state == SUPERVISOR_MOVED ||
+	    state == SUPERVISOR_EXITED)
 		return;
-	if (v.node != member_self(n->member) || underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
-	    !data_adopt(n, app, supervisor_hello(k)))
+	if (v.node != member_own_number(n->member) || underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
+	    !data_record_running_app(n, app, supervisor_hello(k)))
 		adoption_due = true;
 }
 
@@ -229,7 +230,7 @@ static void settle(uv_timer_t *t)
 	struct netd *n = t->data;
 	const struct kddm_object *obj;
 
-	if (!apps_settled(n))
+	if (!apps_are_settled(n))
 		return;					  /* see data_reconcile() */
 	if (member_status(n->member) == MEMBER_JOINING) { /* the log may show tasks that were done long ago */
 		settle_in(RETRY_MS);
@@ -237,16 +238,17 @@ static void settle(uv_timer_t *t)
 	}
 	kddm_for_each(n->sets.data, obj)
 	{
-		const struct data_entry *e = data_entry(data_of(obj), member_self_name(n->member));
+		const struct data_entry *e =
+			data_entry(data_record_of_object(obj), member_own_name(n->member));
 
-		if (data_task(e) && is_undecided(n, data_of(obj)))
+		if (data_entry_pending_task(e) && is_undecided(n, data_record_of_object(obj)))
 			settle_in(BLOCKED_MS);
-		else if (data_task(e))
+		else if (data_entry_pending_task(e))
 			task_begin(n, obj, e);
 	}
 	if (adoption_due && data_table_is_used(n)) {
 		adoption_due = false;
-		supervisors_each(apps_supervisors(n->apps), n, adopt_running);
+		supervisors_for_each(apps_supervisors(n->apps), n, adopt_running);
 	}
 	if (adoption_due)
 		settle_in(RETRY_MS);
@@ -282,7 +284,7 @@ int data_start(struct netd *n)
 	uv_unref((uv_handle_t *)&timer);
 	timer.data = n;
 	data_cmd_start(n);
-	return data_survey_start(n) ?: kddm_link(n->sets.data, &linker, n);
+	return data_survey_start(n) ?: kddm_add_observer(n->sets.data, &linker, n);
 }
 
 void data_stop(void)

@@ -131,7 +131,8 @@ static void peer_survey(void *arg, uint32_t from, json_t *request, struct peer_c
 	uv_queue_work(n->loop, &s->work, look_at_all, on_looked);
 }
 
-void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen), void *arg)
+void data_survey_nodes(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen),
+		       void *arg)
 {
 	json_t *request = json_pack("{sO sb}", "paths", paths, "sizes", sizes);
 
@@ -141,5 +142,5 @@ void data_survey(struct netd *n, json_t *paths, bool sizes, void (*done)(void *a
 
 int data_survey_start(struct netd *n)
 {
-	return peer_handle(n->peers, "data-survey", peer_survey, n);
+	return peer_register_handler(n->peers, "data-survey", peer_survey, n);
 }

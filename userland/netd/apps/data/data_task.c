@@ -39,7 +39,7 @@ int data_task_run(const struct data_entry *e, const char *dir, const char *curre
 	char *const dirs[] = {(char *)dir, NULL};
 
 	*identity = 0;
-	switch (data_task(e)) {
+	switch (data_entry_pending_task(e)) {
 	case DATA_NO_TASK:
 	case DATA_REJECT:
 		break;

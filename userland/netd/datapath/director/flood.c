@@ -244,7 +244,7 @@ static void on_mode_written(void *arg, const struct kddm_result *res)
 static void write_mode(struct flood *f, const struct vip *v, const struct way_entry *way)
 {
 	struct kddm_batch *b = kddm_batch_new(f->dp->netd->kddm, true);
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	if (!b || way_entry_put(f->dp, b, v, way) <= 0) {
 		kddm_batch_free(b);
@@ -261,7 +261,7 @@ static void write_mode(struct flood *f, const struct vip *v, const struct way_en
 /* Returns the mode that the round's results suggest, or WAY_UNKNOWN if no other node took part. */
 static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct flood_record *record)
 {
-	const char *self = datapath_node_name(f->dp, datapath_self(f->dp)), *node;
+	const char *self = datapath_node_name(f->dp, datapath_own_node(f->dp)), *node;
 	struct way_entry way = {.why = "all nodes receive frames sent to the shared MAC"};
 	json_t *answer;
 
@@ -405,8 +405,8 @@ static void probe_update(struct flood *f, struct ear *e, const struct vip *v)
 		*e = (struct ear){.fd = flood_probe_open(v->link.index),
 				  .ifindex = v->link.index,
 				  .since_ms = v->value.since_ms};
-	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_self(f->dp) ? FLOOD_ECHO
-										      : FLOOD_COORDINATOR;
+	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_own_node(f->dp) ? FLOOD_ECHO
+											  : FLOOD_COORDINATOR;
 	if (e->fd >= 0 && kind != e->kind && !flood_probe_listen(e->fd, v->value.mac, kind))
 		e->kind = kind;
 }
@@ -433,8 +433,8 @@ int flood_start(struct datapath *dp)
 	f->tick = (struct beat){.every_ms = TICK_MS, .due = begin_round, .arg = f};
 	beat_start(&f->tick);
 	dp->flood = f;
-	return peer_handle(dp->netd->peers, "flood-echo", on_echo, dp->netd)
-		       ?: peer_handle(dp->netd->peers, "flood-heard", on_count_request, dp->netd);
+	return peer_register_handler(dp->netd->peers, "flood-echo", on_echo, dp->netd)
+		       ?: peer_register_handler(dp->netd->peers, "flood-heard", on_count_request, dp->netd);
 }
 
 static void on_closed(uv_handle_t *timer)

@@ -61,7 +61,7 @@ static void put(struct front *f)
 
 static const char *text_of(const struct vip *v)
 {
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 
 	return ipaddr_text(&addr);
 }
@@ -77,7 +77,7 @@ uint32_t front_flags(const struct datapath *dp, const struct vip *v)
 {
 	if (!front_wanted(dp, v))
 		return 0;
-	if (front_entry_get(dp, v).node == datapath_self(dp) ||
+	if (front_entry_get(dp, v).node == datapath_own_node(dp) ||
 	    (dp->front && front_backup_announces(dp->front->deputy, v)))
 		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
 	return DIP_VIP_FRONT;
@@ -97,7 +97,7 @@ static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, con
 	/* A routed VIP (tunnel mode) can be directed by any node, since the hooks set the route. */
 	if (!link_entry_get(dp, v, info->number, &link) || (link.far && v->value.mode != VIP_TUNNEL))
 		return FIT_NONE;
-	if (member_drained(dp->netd->member, info->number))
+	if (member_node_is_drained(dp->netd->member, info->number))
 		return FIT_DRAINED;
 	return info->flags & NODE_AWAY ? FIT_AWAY : FIT_GOOD;
 }
@@ -174,7 +174,7 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 	struct front_entry e = front_entry_get(f->dp, v);
-	uint32_t self = datapath_self(f->dp);
+	uint32_t self = datapath_own_node(f->dp);
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
@@ -255,9 +255,9 @@ static size_t count_fit(const struct front_seat *seat)
 static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
 {
 	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
-	ctl_publish(dp->netd->ctl, "vip",
-		    json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
-			      datapath_node_name(dp, node)));
+	ctl_publish_event(dp->netd->ctl, "vip",
+			  json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
+				    datapath_node_name(dp, node)));
 }
 
 static void apply_director(struct front *f, struct vip *v)
@@ -298,9 +298,9 @@ static void on_update(uv_timer_t *t)
 {
 	struct front *f = t->data;
 	struct datapath *dp = f->dp;
-	uint32_t self = datapath_self(dp);
+	uint32_t self = datapath_own_node(dp);
 
-	if (dp->synced && member_witness(dp->netd->member, self))
+	if (dp->synced && member_node_is_witness(dp->netd->member, self))
 		return;
 	plan(dp, f->seats);
 	dp->tunnel_error = 0;
@@ -414,7 +414,8 @@ void front_describe(const struct datapath *dp, const struct vip *v, json_t *o)
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
 }
 
-enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t node, struct ipaddr *addr)
+enum datapath_handover datapath_director_handover_state(struct datapath *dp, uint32_t node,
+							struct ipaddr *addr)
 {
 	enum datapath_handover worst = HANDOVER_DONE;
 
@@ -433,7 +434,7 @@ enum datapath_handover datapath_front_handover(struct datapath *dp, uint32_t nod
 			is = e.step == FRONT_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
 		if (is > worst) {
 			worst = is;
-			*addr = vips_addr(&dp->vips[i]);
+			*addr = vip_ip_address(&dp->vips[i]);
 		}
 	}
 	return worst;
@@ -484,8 +485,8 @@ int front_start(struct datapath *dp)
 		front_stop(dp);
 		return -ENOMEM;
 	}
-	return kddm_link(front_entries(dp), &entry_linker, dp)
-		       ?: kddm_link(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker, dp);
+	return kddm_add_observer(front_entries(dp), &entry_linker, dp)
+		       ?: kddm_add_observer(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker, dp);
 }
 
 static void on_closed(uv_handle_t *timer)

@@ -108,7 +108,7 @@ static void on_beat(void *arg)
 /* Returns true if this node only just lost the VIP to the current director. */
 static bool recently_replaced(const struct front_backup *d, int index)
 {
-	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_self(d->dp) &&
+	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node(d->dp) &&
 	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
 }
 
@@ -147,7 +147,7 @@ struct front_backup *front_backup_new(struct datapath *dp)
 {
 	struct front_backup *d = calloc(1, sizeof(*d));
 
-	if (!d || peer_handle(dp->netd->peers, "front-there", on_call, NULL)) {
+	if (!d || peer_register_handler(dp->netd->peers, "front-there", on_call, NULL)) {
 		free(d);
 		return NULL;
 	}

@@ -72,7 +72,8 @@ static int put(struct datapath *dp, struct kddm_batch *b, struct key k, const ch
 	if (obj && obj->owner == owner && !strcmp(was, text))
 		return 0;
 	if (owner)
-		return kddm_grab(b, set, k.text, strlen(k.text), text, strlen(text), version, owner) ?: 1;
+		return kddm_grab_object(b, set, k.text, strlen(k.text), text, strlen(text), version, owner)
+			       ?: 1;
 	return kddm_put(b, set, k.text, strlen(k.text), text, strlen(text), version) ?: 1;
 }
 
@@ -99,7 +100,7 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
-	return put(dp, b, link_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
+	return put(dp, b, link_key(v, datapath_own_node(dp)), e ? text : NULL, datapath_own_node(dp));
 }
 
 static struct key fault_key(const struct vip *v, uint32_t node)
@@ -125,7 +126,7 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", e->cause, e->text);
-	return put(dp, b, fault_key(v, datapath_self(dp)), e ? text : NULL, datapath_self(dp));
+	return put(dp, b, fault_key(v, datapath_own_node(dp)), e ? text : NULL, datapath_own_node(dp));
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
@@ -168,7 +169,7 @@ int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
-	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_self(dp));
+	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_own_node(dp));
 }
 
 int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
@@ -182,7 +183,7 @@ int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 			stands[vips++] = key_of(&dp->vips[i], "");
 	kddm_for_each(front_entries(dp), obj)
 	{
-		bool wanted = !has_prefix(obj, PREFIX) || (obj->owner && obj->owner != datapath_self(dp));
+		bool wanted = !has_prefix(obj, PREFIX) || (obj->owner && obj->owner != datapath_own_node(dp));
 		int err;
 
 		for (int i = 0; i < vips && !wanted; i++)

@@ -76,7 +76,7 @@ static void warn_of_skipped(void)
 static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 {
 	struct datapath *dp = r->hooks->dp;
-	struct ipaddr addr = vips_addr(v);
+	struct ipaddr addr = vip_ip_address(v);
 	char address[80], device[48], mac[48], node[96], from[96];
 	char *args[] = {"timeout",	   "--kill-after=5", LIMIT_S, "run-parts",
 			"--exit-on-error", HOOKS_DIR,	     NULL};
@@ -86,7 +86,7 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
 	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
 	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
-	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_self(dp)));
+	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_own_node(dp)));
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
 	warn_of_skipped();
 	r->state = RUN_UNDER_WAY;

@@ -46,7 +46,7 @@ static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->number == datapath_self(dp) || !link_entry_get(dp, v, info->number, &peer) ||
+		if (info->number == datapath_own_node(dp) || !link_entry_get(dp, v, info->number, &peer) ||
 		    !front_tunnel_reaches(v, &peer))
 			continue;
 		if (!*index)
@@ -80,8 +80,8 @@ void front_tunnel_apply(struct datapath *dp)
 		if (!v->exposed)
 			continue;
 		dp->tunnel_error = reach_peers(dp, v, &index) ?: dp->tunnel_error;
-		dip_net_set(dip_bpf_mem(dp->bpf), v->slot, &own, index > 0 ? index : 0, mss_of(v));
+		dip_net_set(dip_bpf_get_tables(dp->bpf), v->slot, &own, index > 0 ? index : 0, mss_of(v));
 	}
-	if (!index && !datapath_exposing(dp) && tunnel_remove(dp->rtnl) > 0)
+	if (!index && !datapath_is_exposing(dp) && tunnel_remove(dp->rtnl) > 0)
 		dip_bpf_detach(dp->bpf, PIN);
 }

@@ -42,8 +42,8 @@ static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, u
 
 		if (i < first_of(s) || i >= end_of(s) || s->dp->lessee[i] || taken[i])
 			continue;
-		if (kddm_grab(b, s->dp->netd->sets.blocks, &k, sizeof(k), &v, sizeof(v), KDDM_ABSENT,
-			      self_of(s)))
+		if (kddm_grab_object(b, s->dp->netd->sets.blocks, &k, sizeof(k), &v, sizeof(v), KDDM_ABSENT,
+				     self_of(s)))
 			break;
 		taken[i] = true;
 		n++;

@@ -9,13 +9,13 @@
 
 static void set_cgroup_source(struct datapath *dp, uint64_t cgroup, bool node)
 {
-	int err = dp->bpf ? dip_bpf_source(dp->bpf, cgroup, node) : 0;
+	int err = dp->bpf ? dip_bpf_set_source_ports(dp->bpf, cgroup, node) : 0;
 
 	if (err)
 		log_err("cannot select the source address of an application: %s", strerror(-err));
 }
 
-void ephemeral_ports_group(struct datapath *dp, uint64_t cgroup, bool node)
+void ephemeral_ports_set_for_cgroup(struct datapath *dp, uint64_t cgroup, bool node)
 {
 	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
 	size_t i = 0;
@@ -33,7 +33,7 @@ void ephemeral_ports_group(struct datapath *dp, uint64_t cgroup, bool node)
 	set_cgroup_source(dp, cgroup, node);
 }
 
-void ephemeral_ports_loaded(struct datapath *dp)
+void ephemeral_ports_on_datapath_loaded(struct datapath *dp)
 {
 	for (size_t i = 0; dp->ephemeral_ports && i < dp->ephemeral_ports->n_groups; i++)
 		set_cgroup_source(dp, dp->ephemeral_ports->groups[i], true);

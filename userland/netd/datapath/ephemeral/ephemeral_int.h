@@ -43,7 +43,7 @@ struct ephemeral_ports {
 
 static inline uint32_t self_of(const struct ephemeral_ports *s)
 {
-	return datapath_self(s->dp);
+	return datapath_own_node(s->dp);
 }
 
 static inline unsigned int first_of(const struct ephemeral_ports *s)

@@ -61,7 +61,7 @@ static int set_routes(struct ephemeral_ports *s)
 		const struct vip *v = &s->dp->vips[i];
 
 		if (v->exposed)
-			vips[n++] = (struct source_vip){vips_addr(v), v->link.index};
+			vips[n++] = (struct source_vip){vip_ip_address(v), v->link.index};
 	}
 	return source_route_set(s->dp->rtnl, vips, n);
 }
@@ -88,7 +88,7 @@ void ephemeral_ports_withdraw(struct datapath *dp)
 		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
 }
 
-bool ephemeral_ports_pending(const struct datapath *dp)
+bool ephemeral_ports_are_pending(const struct datapath *dp)
 {
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
@@ -124,7 +124,7 @@ void ephemeral_ports_apply(struct datapath *dp)
 	}
 }
 
-int ephemeral_ports_give(struct datapath *dp, uint16_t first, uint16_t last)
+int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 
@@ -139,7 +139,7 @@ int ephemeral_ports_give(struct datapath *dp, uint16_t first, uint16_t last)
 	return source_reserved_set(&s->foreign, &s->closed);
 }
 
-void ephemeral_ports_keep(struct datapath *dp, uint16_t first, uint16_t last)
+void ephemeral_ports_keep_reserved(struct datapath *dp, uint16_t first, uint16_t last)
 {
 	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
 

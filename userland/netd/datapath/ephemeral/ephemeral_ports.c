@@ -89,7 +89,7 @@ static void on_check(void *arg)
 		read_range(s);
 	have = ephemeral_owned(s);
 	if (!vips_any_exposed(dp)) {
-		if (have && !kddm_count(dp->netd->sets.vips))
+		if (have && !kddm_count_objects(dp->netd->sets.vips))
 			ephemeral_return(s, true);
 		return;
 	}
@@ -203,9 +203,9 @@ int ephemeral_ports_start(struct datapath *dp)
 	s->look = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = s};
 	beat_start(&s->look);
 	dp->ephemeral_ports = s;
-	err = kddm_link(dp->netd->sets.blocks, &block_linker, s);
-	err = err ?: kddm_link(dp->netd->sets.ports, &port_linker, s);
-	return err ?: kddm_link(dp->netd->sets.flows, &flow_linker, s);
+	err = kddm_add_observer(dp->netd->sets.blocks, &block_linker, s);
+	err = err ?: kddm_add_observer(dp->netd->sets.ports, &port_linker, s);
+	return err ?: kddm_add_observer(dp->netd->sets.flows, &flow_linker, s);
 }
 
 static void on_closed(uv_handle_t *h)

@@ -6,12 +6,12 @@
 
 #define FULL 95 /* percentage in use at which `status` warns */
 
-uint32_t ephemeral_ports_lessee(const struct datapath *dp, uint16_t port)
+uint32_t ephemeral_ports_find_lessee(const struct datapath *dp, uint16_t port)
 {
 	return dp->lessee[port / BLOCK_PORTS];
 }
 
-bool ephemeral_ports_gives(const struct datapath *dp, uint16_t port)
+bool ephemeral_ports_released_on_request(const struct datapath *dp, uint16_t port)
 {
 	return dp->gives[port / BLOCK_PORTS];
 }
@@ -32,7 +32,7 @@ static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct p
 	}
 }
 
-char *ephemeral_ports_ranges(struct datapath *dp, uint32_t node, uint16_t port)
+char *ephemeral_ports_list_ranges(struct datapath *dp, uint32_t node, uint16_t port)
 {
 	struct port_map m = {};
 	bool any = false;
@@ -47,7 +47,7 @@ char *ephemeral_ports_ranges(struct datapath *dp, uint32_t node, uint16_t port)
 	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
 }
 
-json_t *ephemeral_ports_problem(struct datapath *dp)
+json_t *ephemeral_ports_describe_problem(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	char text[200];

@@ -121,15 +121,17 @@ static int link_swap(const char *path, enum dip_prog prog, int target, int prog_
 	if (link == -ENOENT)
 		return 0;
 	if (link < 0)
-		return dip_bpf_fail(link, path);
+		return dip_bpf_record_error(link, path);
 	if (!link_fits(link, prog, target)) {
 		bpf_link_detach(link);
 		close(link);
-		return unlink(path) ? dip_bpf_fail(-errno, path) : 0;
+		return unlink(path) ? dip_bpf_record_error(-errno, path) : 0;
 	}
-	err = prog == DIP_PROG_XDP && dip_link_runs(link, prog_fd) ? 0 : bpf_link_update(link, prog_fd, NULL);
+	err = prog == DIP_PROG_XDP && dip_link_runs_program(link, prog_fd)
+		      ? 0
+		      : bpf_link_update(link, prog_fd, NULL);
 	close(link);
-	return err ? dip_bpf_fail(err, path) : 1;
+	return err ? dip_bpf_record_error(err, path) : 1;
 }
 
 static bool is_tc(enum dip_prog prog)
@@ -151,8 +153,8 @@ static int clsact_attach_pinned(const struct dip_bpf *d, enum dip_prog prog, int
 	unlink(path);
 	err = clsact_attach(ifindex, progs[prog].type == BPF_TCX_EGRESS, CLSACT_DATAPATH, prog_fd);
 	if (err)
-		return dip_bpf_fail(err, "tc filter");
-	return bpf_obj_pin(prog_fd, path) ? dip_bpf_fail(-errno, path) : 0;
+		return dip_bpf_record_error(err, "tc filter");
+	return bpf_obj_pin(prog_fd, path) ? dip_bpf_record_error(-errno, path) : 0;
 }
 
 /*
@@ -190,7 +192,7 @@ int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t f
 
 	snprintf(path, sizeof(path), "%s/" LINKS, d->dir);
 	if (mkdir(path, 0700) && errno != EEXIST)
-		return dip_bpf_fail(-errno, path);
+		return dip_bpf_record_error(-errno, path);
 	err = link_path(d, name, path);
 	if (err)
 		return err;
@@ -205,20 +207,20 @@ int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t f
 	if (link == -EINVAL && is_tc(prog))
 		return clsact_attach_pinned(d, prog, target, fd, name);
 	if (link < 0)
-		return dip_bpf_fail(link, progs[prog].name);
-	err = bpf_obj_pin(link, path) ? dip_bpf_fail(-errno, path) : 0;
+		return dip_bpf_record_error(link, progs[prog].name);
+	err = bpf_obj_pin(link, path) ? dip_bpf_record_error(-errno, path) : 0;
 	close(link);
 	return err;
 }
 
-enum dip_link dip_bpf_link(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name)
+enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name)
 {
 	_close_ int link = -1;
 	char path[PATH_MAX];
 
 	if (link_path(d, name, path) || (link = bpf_obj_get(path)) < 0 || !link_fits(link, prog, target))
 		return DIP_LINK_NONE;
-	return dip_link_runs(link, dip_bpf_prog_fd(d, prog)) ? DIP_LINK_OURS : DIP_LINK_OTHER;
+	return dip_link_runs_program(link, dip_bpf_prog_fd(d, prog)) ? DIP_LINK_OURS : DIP_LINK_OTHER;
 }
 
 /* Detaches and removes one entry of the links directory: a link or the program of a tc filter. */
@@ -273,6 +275,6 @@ int dip_bpf_detach(struct dip_bpf *d, const char *name)
 	int n = dip_links_remove(d->dir, name);
 
 	if (n < 0)
-		return dip_bpf_fail(n, name);
+		return dip_bpf_record_error(n, name);
 	return n ? 0 : dip_fail(-ENOENT, "%s: no such link", name);
 }

@@ -23,7 +23,7 @@
 
 static char error_text[512];
 
-const char *dip_bpf_error(void)
+const char *dip_bpf_last_error(void)
 {
 	return error_text;
 }
@@ -38,19 +38,19 @@ int dip_fail(int err, const char *fmt, ...)
 	return err;
 }
 
-int dip_bpf_fail(int err, const char *what)
+int dip_bpf_record_error(int err, const char *what)
 {
 	if (err == -EPERM || err == -EACCES)
 		return dip_fail(err, "%s: not permitted; run as root (CAP_BPF, CAP_NET_ADMIN)", what);
 	return dip_fail(err, "%s: %s", what, strerror(-err));
 }
 
-struct dip_mem *dip_bpf_mem(struct dip_bpf *d)
+struct dip_mem *dip_bpf_get_tables(struct dip_bpf *d)
 {
 	return &d->mem;
 }
 
-bool dip_bpf_foreign(const struct dip_bpf *d)
+bool dip_bpf_replaced_old_tables(const struct dip_bpf *d)
 {
 	return d->foreign;
 }
@@ -60,7 +60,7 @@ int dip_bpf_events_fd(const struct dip_bpf *d)
 	return bpf_map__fd(d->skel->maps.dip_events);
 }
 
-int dip_bpf_source(const struct dip_bpf *d, uint64_t cgroup, bool node)
+int dip_bpf_set_source_ports(const struct dip_bpf *d, uint64_t cgroup, bool node)
 {
 	int fd = bpf_map__fd(d->skel->maps.dip_node_groups), err;
 	__u8 one = 1;
@@ -108,7 +108,7 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 	else
 		err = bpf_map__set_value_size(d->skel->maps.bss_flows, (__u32)size);
 	d->skel->rodata->dip_flow_mask = (__u32)(size / sizeof(struct dip_bucket)) - 1;
-	return err ? dip_bpf_fail(err, "dip_flows") : 0;
+	return err ? dip_bpf_record_error(err, "dip_flows") : 0;
 }
 
 /* Initializes new tables for node `self`, or checks the ABI of reused ones. */
@@ -145,8 +145,8 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 				"the kernel rejects the BPF programs (%s); see netctl check and netd's log",
 				strerror(-err));
 	if (err)
-		return dip_bpf_fail(err, "cannot load the BPF programs");
-	d->pending_conns = dip_pending_known();
+		return dip_bpf_record_error(err, "cannot load the BPF programs");
+	d->pending_conns = dip_pending_is_known();
 	dip_half_open_load(d);
 	err = dip_mem_map(d, bpf_map__fd(d->skel->maps.bss_conf), bpf_map__fd(d->skel->maps.bss_ports),
 			  bpf_map__fd(d->skel->maps.bss_flows), again ? NULL : d->skel->bss_ports, false);
@@ -155,15 +155,15 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	d->stats_fd = bpf_map__fd(d->skel->maps.dip_stats);
 	err = dip_map_memory(bpf_map__fd(d->skel->maps.bss_wants), sizeof(struct dip_wants), false, &wants);
 	if (err)
-		return dip_bpf_fail(err, "mmap of dip_wants");
+		return dip_bpf_record_error(err, "mmap of dip_wants");
 	d->wants = wants;
 	err = dip_map_memory(bpf_map__fd(d->skel->maps.bss_groups), sizeof(struct dip_groups), false,
 			     &groups);
 	if (err)
-		return dip_bpf_fail(err, "mmap of dip_groups");
+		return dip_bpf_record_error(err, "mmap of dip_groups");
 	d->mem.groups = groups;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* clear traces left by a previous netd */
-		dip_bpf_watch(d, i, NULL);
+		dip_bpf_trace_flow(d, i, NULL);
 	err = init_tables(d, self, again);
 	if (err || opts->no_pin)
 		return err;
@@ -182,7 +182,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 				BTF_PATH);
 	d->skel = dip__open();
 	if (!d->skel)
-		return dip_bpf_fail(-errno, "cannot open the BPF object");
+		return dip_bpf_record_error(-errno, "cannot open the BPF object");
 	if (!opts->no_pin) {
 		err = dir_make(d);
 		again = err ? err : dip_pins_reuse(d);
@@ -237,7 +237,7 @@ static int open_map(struct dip_bpf *d, const char *name)
 	if (fd == -ENOENT)
 		return dip_fail(fd, "%s does not exist: this node has never served a VIP; is netd running?",
 				path);
-	return fd < 0 ? dip_bpf_fail(fd, path) : fd;
+	return fd < 0 ? dip_bpf_record_error(fd, path) : fd;
 }
 
 int dip_bpf_open(struct dip_bpf **out, const char *pin_dir)
@@ -289,7 +289,7 @@ void dip_bpf_close(struct dip_bpf *d)
 	free(d);
 }
 
-const struct reuseport *dip_bpf_reuseport(const struct dip_bpf *d)
+const struct reuseport *dip_bpf_get_reuseport(const struct dip_bpf *d)
 {
 	return d->reuseport;
 }

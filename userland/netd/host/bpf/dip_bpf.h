@@ -57,19 +57,19 @@ struct dip_bpf_opts {		/* pass NULL for the defaults */
  * Loads the programs with the pinned maps, creating and initializing the maps if there are none. *reused is
  * set if existing maps were reused; their contents, including the lease, are kept, and `self` 0 keeps the
  * node number. Returns -EPROTO if incompatible maps are pinned, or another -errno from the kernel.
- * dip_bpf_error() has a message with the remedy.
+ * dip_bpf_last_error() has a message with the remedy.
  */
 int dip_bpf_load(struct dip_bpf **out, const struct dip_bpf_opts *opts, uint16_t self, bool *reused);
 /* Opens only the tables, mapped read-only. Meant for tools, and works without netd. */
 int dip_bpf_open(struct dip_bpf **out, const char *pin_dir);
 void dip_bpf_close(struct dip_bpf *d); /* keeps the pins */
-const char *dip_bpf_error(void);
+const char *dip_bpf_last_error(void);
 
-struct dip_mem *dip_bpf_mem(struct dip_bpf *d);
+struct dip_mem *dip_bpf_get_tables(struct dip_bpf *d);
 int dip_bpf_prog_fd(const struct dip_bpf *d, enum dip_prog prog);
 const char *dip_bpf_prog_name(enum dip_prog prog);
 /* Returns true if new tables were created because the pinned ones belonged to another version. */
-bool dip_bpf_foreign(const struct dip_bpf *d);
+bool dip_bpf_replaced_old_tables(const struct dip_bpf *d);
 int dip_bpf_events_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*
@@ -86,16 +86,16 @@ void dip_link_name(char *file);
  * program.
  */
 enum dip_link { DIP_LINK_NONE, DIP_LINK_OTHER, DIP_LINK_OURS };
-enum dip_link dip_bpf_link(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name);
+enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name);
 /* Detaches all links and removes all pins. Used when the node leaves the cluster. */
 int dip_bpf_unpin(const char *pin_dir);
 
 /*
- * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_pending_can()
+ * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_pending_is_supported()
  * returns true if the kernel supports this. dip_bpf_pending_has() returns true until the peer's packet has
  * arrived.
  */
-bool dip_bpf_pending_can(const struct dip_bpf *d);
+bool dip_bpf_pending_is_supported(const struct dip_bpf *d);
 int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, const struct dip_pending_conn *e);
 void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k);
 struct half_open;
@@ -104,23 +104,23 @@ typedef void dip_half_open_fn(void *arg, const struct half_open *h);
  * Calls `fn` for each TCP handshake in progress in this network namespace (bpf/migrate/half_open.h). Returns
  * 0 or -errno.
  */
-int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
+int dip_bpf_list_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
 bool dip_bpf_pending_has(const struct dip_bpf *d, const struct dip_pending_key *k);
 
 /*
  * Returns the reuseport selector for UDP ports (reuseport.h), valid as long as `d`, or NULL if the kernel
  * selects.
  */
-const struct reuseport *dip_bpf_reuseport(const struct dip_bpf *d);
+const struct reuseport *dip_bpf_get_reuseport(const struct dip_bpf *d);
 
 /* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
-int dip_bpf_source(const struct dip_bpf *d, uint64_t cgroup, bool node);
+int dip_bpf_set_source_ports(const struct dip_bpf *d, uint64_t cgroup, bool node);
 
 /*
  * Return the counters summed over all CPUs: the total, or those of one VIP (its index, or
  * DIP_STATS_NO_VIP).
  */
-int dip_bpf_stats(const struct dip_bpf *d, struct dip_stats *out);
+int dip_bpf_read_stats(const struct dip_bpf *d, struct dip_stats *out);
 int dip_bpf_stats_of(const struct dip_bpf *d, unsigned int vip, struct dip_stats *out);
 
 /*
@@ -135,20 +135,20 @@ int dip_bpf_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint
  * Traces a flow in one of DIP_WANTS_MAX slots. want->on is a nonzero ID, chosen by the caller, that the
  * events carry. A NULL `want` stops tracing, although events may still arrive afterwards.
  */
-void dip_bpf_watch(struct dip_bpf *d, unsigned int slot, const struct dip_want *want);
+void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_want *want);
 int dip_bpf_traces_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*
  * Converts a CLOCK_MONOTONIC time (ns) to jiffies64. Rounds down, so that a lease set with dip_lease_set()
  * never ends late.
  */
-int dip_bpf_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint64_t *jiffies);
+int dip_bpf_time_to_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint64_t *jiffies);
 
 /*
  * Sets the lease (CLOCK_MONOTONIC, ns; 0 for none) in the tables pinned by a previous netd, without loading
  * anything. Used while a new netd is still loading its programs. Returns -ENOENT if no tables are pinned.
  */
-int dip_bpf_lease(const char *pin_dir, uint64_t monotonic_ns);
+int dip_bpf_set_lease(const char *pin_dir, uint64_t monotonic_ns);
 
 #ifdef __cplusplus
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Internals of the dip_bpf.h implementation. Functions return -errno and record a message for
- * dip_bpf_error().
+ * dip_bpf_last_error().
  */
 #ifndef SSI_DIP_BPF_INT_H
 #define SSI_DIP_BPF_INT_H
@@ -31,7 +31,7 @@ struct dip_bpf {
  * Returns true if the kernel lets BPF create request sockets. Slow, because it reads the kernel's entire
  * BTF.
  */
-bool dip_pending_known(void);
+bool dip_pending_is_known(void);
 /* Sets d->half_open_fd. */
 void dip_half_open_load(struct dip_bpf *d);
 
@@ -59,14 +59,14 @@ int dip_pins_remove(const char *dir);  /* unpins all maps and programs */
 /* dip_attach.c: removes the links called `name` (all links if NULL) and returns their number. */
 int dip_links_remove(const char *dir, const char *name);
 
-/* dip_clock.c: pins the clock program that dip_bpf_lease() needs. */
+/* dip_clock.c: pins the clock program that dip_bpf_set_lease() needs. */
 int dip_clock_pin(struct dip_bpf *d);
 
 /* dip_link.c: returns true if the link fd runs the same code with the same maps as the program fd. */
-bool dip_link_runs(int link, int prog);
+bool dip_link_runs_program(int link, int prog);
 
-/* Record a message for dip_bpf_error() and return `err`. */
-int dip_bpf_fail(int err, const char *what);
+/* Record a message for dip_bpf_last_error() and return `err`. */
+int dip_bpf_record_error(int err, const char *what);
 __attribute__((format(printf, 2, 3))) int dip_fail(int err, const char *fmt, ...);
 
 #endif /* SSI_DIP_BPF_INT_H */

@@ -23,7 +23,7 @@ int dip_clock_pin(struct dip_bpf *d)
 		return err;
 	unlink(path);
 	err = bpf_obj_pin(bpf_program__fd(d->skel->progs.dip_clock), path);
-	return err ? dip_bpf_fail(err, path) : 0;
+	return err ? dip_bpf_record_error(err, path) : 0;
 }
 
 static int clock_run(int prog, uint64_t monotonic_ns, uint64_t *jiffies)
@@ -41,14 +41,14 @@ static int clock_run(int prog, uint64_t monotonic_ns, uint64_t *jiffies)
 	ns = (uint64_t)tick.tv_sec * 1000000000 + (uint64_t)tick.tv_nsec;
 	err = bpf_prog_test_run_opts(prog, &run);
 	if (err)
-		return dip_bpf_fail(err, "dip_clock");
+		return dip_bpf_record_error(err, "dip_clock");
 	*jiffies = now.jiffies;
 	if (monotonic_ns > now.monotonic)
 		*jiffies += (monotonic_ns - now.monotonic) / ns;
 	return 0;
 }
 
-int dip_bpf_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint64_t *jiffies)
+int dip_bpf_time_to_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint64_t *jiffies)
 {
 	return clock_run(bpf_program__fd(d->skel->progs.dip_clock), monotonic_ns, jiffies);
 }
@@ -68,7 +68,7 @@ static int lease_write(int conf, int clock, uint64_t monotonic_ns)
 		err = clock_run(clock, monotonic_ns, &jiffies);
 	err = err ? err : dip_map_memory(conf, size, false, &p);
 	if (err)
-		return dip_bpf_fail(err, "lease");
+		return dip_bpf_record_error(err, "lease");
 	m.conf = p;
 	if (m.conf->abi == DIP_ABI)
 		dip_lease_set(&m, jiffies);
@@ -76,7 +76,7 @@ static int lease_write(int conf, int clock, uint64_t monotonic_ns)
 	return 0;
 }
 
-int dip_bpf_lease(const char *pin_dir, uint64_t monotonic_ns)
+int dip_bpf_set_lease(const char *pin_dir, uint64_t monotonic_ns)
 {
 	const char *dir = pin_dir ? pin_dir : DIP_PIN_DIR;
 	char path[PATH_MAX];

@@ -34,17 +34,17 @@ int dip_bpf_stats_of(const struct dip_bpf *d, unsigned int vip, struct dip_stats
 
 	memset(out, 0, sizeof(*out));
 	err = sum_cpus(d->stats_fd, vip, (__u64 *)out, sizeof(*out) / sizeof(__u64));
-	return err ? dip_bpf_fail(err, "dip_stats") : 0;
+	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
 }
 
-int dip_bpf_stats(const struct dip_bpf *d, struct dip_stats *out)
+int dip_bpf_read_stats(const struct dip_bpf *d, struct dip_stats *out)
 {
 	int err = 0;
 
 	memset(out, 0, sizeof(*out));
 	for (__u32 i = 0; i < DIP_STATS && !err; i++)
 		err = sum_cpus(d->stats_fd, i, (__u64 *)out, sizeof(*out) / sizeof(__u64));
-	return err ? dip_bpf_fail(err, "dip_stats") : 0;
+	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
 }
 
 int dip_bpf_port_count(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on)
@@ -85,7 +85,7 @@ static void pick_trace(struct dip_bpf *d)
 	__atomic_store_n(&d->mem.conf->vip_pick, pick, __ATOMIC_RELEASE);
 }
 
-void dip_bpf_watch(struct dip_bpf *d, unsigned int slot, const struct dip_want *want)
+void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_want *want)
 {
 	struct dip_want *w = &d->wants->want[slot];
 	__u32 on = want ? want->on : 0;

@@ -26,7 +26,7 @@ int dip_module_load(void);
 
 /*
  * Hooks the device with the maps of `d`, or replaces the maps of existing hooks. On failure, see
- * dip_bpf_error().
+ * dip_bpf_last_error().
  */
 int dip_module_attach(struct dip_bpf *d, int ifindex, enum ssi_dip_role role);
 /*

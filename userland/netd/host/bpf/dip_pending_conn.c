@@ -14,7 +14,7 @@ static int map_of(const struct dip_bpf *d)
 	return bpf_map__fd(d->skel->maps.dip_pending);
 }
 
-bool dip_pending_known(void)
+bool dip_pending_is_known(void)
 {
 	struct btf *btf = btf__load_vmlinux_btf();
 	bool known = btf && btf__find_by_name_kind(btf, REQSK_KFUNC, BTF_KIND_FUNC) > 0;
@@ -28,12 +28,12 @@ void dip_half_open_load(struct dip_bpf *d)
 	d->half_open_fd = handshakes_open();
 }
 
-int dip_bpf_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
+int dip_bpf_list_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 {
 	return handshakes_each(d->half_open_fd, fn, arg);
 }
 
-bool dip_bpf_pending_can(const struct dip_bpf *d)
+bool dip_bpf_pending_is_supported(const struct dip_bpf *d)
 {
 	return d->pending_conns && handshakes_cookies_on();
 }

@@ -301,7 +301,7 @@ static bool has_left(const struct dip_mem *m, bool udp, uint16_t port, struct di
 		return false;
 	if (was.state == is.state && was.owner == is.owner)
 		return was.flags & DIP_SLOT_LEFT;
-	return (was.state == DIP_SLOT_FREE ? dip_home_port(m, udp, port) : was.owner) == self;
+	return (was.state == DIP_SLOT_FREE ? dip_port_default_responder(m, udp, port) : was.owner) == self;
 }
 
 static void slot_change(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot s)
@@ -320,8 +320,8 @@ void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port)
 	slot_change(m, vip, udp, port, s);
 }
 
-void dip_slot_own(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		  uint16_t epoch, bool releasing)
+void dip_slot_set_owner(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
+			uint16_t epoch, bool releasing)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED,
@@ -330,13 +330,13 @@ void dip_slot_own(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, 
 				      .flags = releasing ? DIP_SLOT_RELEASING : 0});
 }
 
-void dip_slot_lease(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
+void dip_slot_set_lessee(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED, .owner = owner, .flags = DIP_SLOT_LEASED});
 }
 
-void dip_slot_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
+void dip_slot_set_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED,
@@ -344,8 +344,8 @@ void dip_slot_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port
 				      .flags = DIP_SLOT_LEASED | DIP_SLOT_SPARE});
 }
 
-void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		   uint16_t next, uint16_t epoch)
+void dip_slot_set_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
+		       uint16_t next, uint16_t epoch)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_HOLD, .owner = owner, .next = next, .epoch = epoch});
@@ -389,7 +389,7 @@ void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n)
 		changed(m);
 }
 
-uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port)
+uint16_t dip_port_default_responder(const struct dip_mem *m, bool udp, uint16_t port)
 {
 	return m->conf->homes[dip_home_hash(udp ? DIP_PROTO_UDP : DIP_PROTO_TCP, port)];
 }
@@ -599,10 +599,10 @@ static struct dip_flow_spec way_spec(const struct dip_way *w)
 	return f;
 }
 
-void dip_flow_each(const struct dip_mem *m,
-		   void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
-			      void *arg),
-		   void *arg)
+void dip_flow_for_each(const struct dip_mem *m,
+		       void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
+				  void *arg),
+		       void *arg)
 {
 	for (size_t i = 0; i <= m->flow_mask; i++) {
 		for (int j = 0; j < DIP_WAYS; j++) {
@@ -626,7 +626,7 @@ size_t dip_flow_count(const struct dip_mem *m)
 {
 	size_t n = 0;
 
-	dip_flow_each(m, count_one, &n);
+	dip_flow_for_each(m, count_one, &n);
 	return n;
 }
 

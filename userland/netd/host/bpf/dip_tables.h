@@ -77,13 +77,13 @@ void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, 
  * value.
  */
 void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
-void dip_slot_own(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		  uint16_t epoch, bool releasing);
+void dip_slot_set_owner(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
+			uint16_t epoch, bool releasing);
 /* Mark the port as an ephemeral port leased by `owner`. A spare port can be released on request. */
-void dip_slot_lease(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
-void dip_slot_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
-void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		   uint16_t next, uint16_t epoch);
+void dip_slot_set_lessee(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
+void dip_slot_set_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
+void dip_slot_set_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
+		       uint16_t next, uint16_t epoch);
 
 /*
  * Assigns default responders by rendezvous hashing, so all nodes compute the same table from the same live
@@ -91,7 +91,7 @@ void dip_slot_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port,
  */
 void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n);
 /* Returns the default responder for a port (host byte order), or 0 if there is none. */
-uint16_t dip_home_port(const struct dip_mem *m, bool udp, uint16_t port);
+uint16_t dip_port_default_responder(const struct dip_mem *m, bool udp, uint16_t port);
 
 /*
  * Per-connection exceptions. dip_flow_put() adds or updates one and returns -ENOSPC if the table is full.
@@ -105,10 +105,10 @@ int dip_flow_get(const struct dip_mem *m, const struct dip_flow_spec *f, enum di
 size_t dip_flow_flush(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
 size_t dip_flow_count(const struct dip_mem *m);
 /* Calls `fn` for every exception. IPv6 addresses are stored only as hashes, so `raddr` is zero for them. */
-void dip_flow_each(const struct dip_mem *m,
-		   void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
-			      void *arg),
-		   void *arg);
+void dip_flow_for_each(const struct dip_mem *m,
+		       void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
+				  void *arg),
+		       void *arg);
 
 #ifdef __cplusplus
 }

@@ -348,10 +348,10 @@ static void pin_to_cpu(cpu_set_t *was)
 	}
 }
 
-struct reinject_losses give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
-				 const uint8_t *file, size_t size)
+struct reinject_losses reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
+					      const uint8_t *file, size_t size)
 {
-	struct giver g = {.fd = packet_socket(dip_bpf_mem(bpf)->conf->mark),
+	struct giver g = {.fd = packet_socket(dip_bpf_get_tables(bpf)->conf->mark),
 			  .ifindex = hold_ifindex,
 			  .bpf = bpf,
 			  .diag = diag};

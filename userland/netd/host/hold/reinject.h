@@ -24,7 +24,7 @@ struct reinject_losses {
 };
 
 /* Injects the records of a file in order. A connection that cannot be restored is reset. */
-struct reinject_losses give_back(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
-				 const uint8_t *file, size_t size);
+struct reinject_losses reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
+					      const uint8_t *file, size_t size);
 
 #endif

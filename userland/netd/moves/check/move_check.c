@@ -35,7 +35,7 @@
 
 static int checks; /* checks in progress; event loop thread only */
 
-void move_refuse(json_t *list, const char *path, const char *remedy, const char *reason)
+void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason)
 {
 	if (json_array_size(list) < MOVE_REFUSALS_MAX)
 		json_array_append_new(list, json_pack("{s:s s:i s:s s:i s:s}", "reason", reason, "fd", -1,
@@ -55,10 +55,11 @@ static bool check_platform(json_t *refusals, json_t *wanted)
 		 cpu_platform_in(wanted), json_string_value(own));
 	json_decref(own);
 	if (!same)
-		move_refuse(refusals, "",
-			    "choose a node with the same platform, or start the application again on the "
-			    "target node",
-			    reason);
+		move_add_refusal(
+			refusals, "",
+			"choose a node with the same platform, or start the application again on the "
+			"target node",
+			reason);
 	return same;
 }
 
@@ -83,8 +84,9 @@ static void check_cpu(json_t *refusals, json_t *wanted)
 		return;
 	snprintf(reason, sizeof(reason), "the target's CPU lacks features that the application may use: %s",
 		 missing);
-	move_refuse(refusals, "",
-		    "migrate it to a node with the same CPU model, or start it on the target node", reason);
+	move_add_refusal(refusals, "",
+			 "migrate it to a node with the same CPU model, or start it on the target node",
+			 reason);
 }
 
 /* ---- addresses, users --------------------------------------------------------------------------- */
@@ -94,10 +96,11 @@ static void check_interface(json_t *refusals, const char *name, json_t *on)
 	const char *reason = move_groups_refuse(on);
 
 	if (reason)
-		move_refuse(refusals, name,
-			    "have it join the group on the VIP's interface, or create an interface with this "
-			    "name on the target node",
-			    reason);
+		move_add_refusal(
+			refusals, name,
+			"have it join the group on the VIP's interface, or create an interface with this "
+			"name on the target node",
+			reason);
 }
 
 /* A socket bound to another node's address cannot be recreated on this node. */
@@ -108,12 +111,12 @@ static void check_address(json_t *refusals, const char *text)
 	if (!node_address_parse(text, &address) || !node_lacks_address(&address))
 		return;
 	if (IN6_IS_ADDR_LOOPBACK(&address))
-		move_refuse(refusals, "::1",
-			    "run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
-			    "the application has a connection on this address, which the target node does "
-			    "not have");
+		move_add_refusal(
+			refusals, "::1", "run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
+			"the application has a connection on this address, which the target node does "
+			"not have");
 	else
-		move_refuse(
+		move_add_refusal(
 			refusals, text,
 			"use the VIP, which migrates with the application, for its listeners, its clients "
 			"and its outgoing connections (no --source node)",
@@ -130,13 +133,13 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 	const char *taker = field_string(service, "taker");
 	char reason[256];
 
-	if (service_taken(where))
+	if (loopback_udp_port_is_taken(where))
 		return;
 	snprintf(reason, sizeof(reason),
 		 "the application sends datagrams to %.80s at this address, but nothing receives them "
 		 "on the target node",
 		 taker ?: "a program");
-	move_refuse(refusals, where, "start the same service on the target node", reason);
+	move_add_refusal(refusals, where, "start the same service on the target node", reason);
 }
 
 /* Processes and files store the UID, not the user name, so the UID must match. */
@@ -151,8 +154,8 @@ static void check_user(json_t *refusals, const char *name, json_t *user)
 	snprintf(reason, sizeof(reason),
 		 "user %.64s has UID %u on the target node, not %lld, so it would not own its files", name,
 		 pw.pw_uid, (long long)uid);
-	move_refuse(refusals, "", "give the user the same UID on all nodes: usermod -u, then chown its files",
-		    reason);
+	move_add_refusal(refusals, "",
+			 "give the user the same UID on all nodes: usermod -u, then chown its files", reason);
 }
 
 struct check_job {
@@ -185,7 +188,7 @@ static void check_work(uv_work_t *work)
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+')
-			move_check_closed(job->notes, job->app, path + 1, file);
+			move_check_closed_files(job->notes, job->app, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
@@ -226,7 +229,7 @@ static void on_check_done(uv_work_t *work, int status)
 	free(job);
 }
 
-void move_omit_init(json_t *files)
+void move_omit_init_from_files(json_t *files)
 {
 	static const char own[] = "/netssi/ssi-init";
 	const char *path;
@@ -242,14 +245,14 @@ void move_omit_init(json_t *files)
 	}
 }
 
-bool move_follows_data(json_t *desc)
+bool move_goes_to_data_node(json_t *desc)
 {
 	const char *node = field_string(desc, "data_node");
 
 	return node && *node;
 }
 
-void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg)
+void move_check_on_target(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg)
 {
 	struct check_job *job = checks < CHECKS_MAX ? calloc(1, sizeof(*job)) : NULL;
 	json_t *busy;
@@ -264,10 +267,10 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		job->program = json_deep_copy(needs->program);
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
 		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
-		job->data_there = move_follows_data(needs->desc);
+		job->data_there = move_goes_to_data_node(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
-		job->data_recorded = data_identities(n, job->app, needs->desc);
+		job->data_recorded = data_read_identities(n, job->app, needs->desc);
 		job->refusals = json_array();
 		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)
@@ -276,9 +279,9 @@ void move_check(struct netd *n, const struct move_needs *needs, move_check_fn *d
 		return;
 	}
 	busy = json_array();
-	move_refuse(busy, "",
-		    "try again; if that does not help, check the target node for a hung file system",
-		    "too many checks are in progress on the target node");
+	move_add_refusal(busy, "",
+			 "try again; if that does not help, check the target node for a hung file system",
+			 "too many checks are in progress on the target node");
 	done(arg, busy, NULL, NULL);
 	json_decref(busy);
 }
@@ -310,7 +313,7 @@ json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
 	return r;
 }
 
-json_t *move_check_notes(json_t *checked)
+json_t *move_check_list_notes(json_t *checked)
 {
 	return json_incref(json_object_get(checked, "notes")) ?: json_array();
 }

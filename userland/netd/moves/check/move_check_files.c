@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Checks the paths that an incoming application uses. On this node, each path must refer to the same file,
- * or be free so that the file can be created. Another program's file is never replaced. ckpt_files()
+ * or be free so that the file can be created. Another program's file is never replaced. ckpt_list_needed_files()
  * describes the input.
  */
 #include <errno.h>
@@ -98,7 +98,7 @@ static void refuse_file(json_t *refusals, const char *path, json_t *file, const 
 
 	if (field_true(file, "grows") && json_array_size(refusals) < MOVE_REFUSALS_MAX)
 		remedy_written(path, file, remedy, sizeof(remedy));
-	move_refuse(refusals, path, remedy, reason);
+	move_add_refusal(refusals, path, remedy, reason);
 }
 
 /* CRIU opens the file as root, without a permission check, so the owner must match. */
@@ -115,10 +115,10 @@ static void check_owner(json_t *refusals, const char *path, json_t *file, const 
 	snprintf(reason, sizeof(reason),
 		 "the file has a different owner on the target node: %u:%u, not %u:%u", st->st_uid,
 		 st->st_gid, (uid_t)uid, (gid_t)gid);
-	move_refuse(refusals, path,
-		    "`chown` it if it is the same file; otherwise use a path that does not exist on the "
-		    "other nodes, or pass its directory to ssi-run --data",
-		    reason);
+	move_add_refusal(refusals, path,
+			 "`chown` it if it is the same file; otherwise use a path that does not exist on the "
+			 "other nodes, or pass its directory to ssi-run --data",
+			 reason);
 }
 
 /*
@@ -177,15 +177,16 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
 }
 
-void move_check_closed(json_t *notes, const char *app, const char *path, json_t *file)
+void move_check_closed_files(json_t *notes, const char *app, const char *path, json_t *file)
 {
 	struct stat st;
 
 	if (lstat(path, &st) < 0 || made_app_is(path, app) || (!st.st_size && !field_int(file, "size")))
 		return;
-	move_refuse(notes, path, "remove the file on the target node if it is not needed",
-		    "another program's file has this name on the target node; if its content differs, the "
-		    "application's own file arrives with the suffix " MADE_CONFLICT);
+	move_add_refusal(
+		notes, path, "remove the file on the target node if it is not needed",
+		"another program's file has this name on the target node; if its content differs, the "
+		"application's own file arrives with the suffix " MADE_CONFLICT);
 }
 
 static void check_locks(json_t *refusals, const char *path, json_t *file)
@@ -193,7 +194,7 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 	const char *remedy, *reason = move_locks_refuse(path, file, &remedy);
 
 	if (reason)
-		move_refuse(refusals, path, remedy, reason);
+		move_add_refusal(refusals, path, remedy, reason);
 }
 
 static void check_mount_flags(json_t *refusals, const char *path, json_t *file)
@@ -204,13 +205,14 @@ static void check_mount_flags(json_t *refusals, const char *path, json_t *file)
 	if ((!grows && !code) || statvfs(path, &fs) < 0)
 		return;
 	if (grows && fs.f_flag & ST_RDONLY)
-		move_refuse(refusals, path, "mount the file system read-write on the target node",
-			    "the application writes to this file, whose file system is read-only on the "
-			    "target node");
+		move_add_refusal(refusals, path, "mount the file system read-write on the target node",
+				 "the application writes to this file, whose file system is read-only on the "
+				 "target node");
 	else if (code && fs.f_flag & ST_NOEXEC)
-		move_refuse(refusals, path, "mount the file system without noexec on the target node",
-			    "the application executes this file, whose file system has the option noexec on "
-			    "the target node");
+		move_add_refusal(
+			refusals, path, "mount the file system without noexec on the target node",
+			"the application executes this file, whose file system has the option noexec on "
+			"the target node");
 }
 
 static void check_existing_file(json_t *refusals, const char *app, const char *path, json_t *file,
@@ -226,8 +228,8 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 		check_locks(refusals, path, file);
 	} else if (size >= 0 && is_taken(path, file)) {
 		remedy_remove(path, remedy, sizeof(remedy));
-		move_refuse(refusals, path, remedy,
-			    "another program's file has this name on the target node");
+		move_add_refusal(refusals, path, remedy,
+				 "another program's file has this name on the target node");
 	} else if (field_true(json_object_get(file, "made"), "numbered")) {
 		return;
 	} else if (size >= 0 && (grows ? st->st_size < size : st->st_size != size)) {
@@ -275,12 +277,12 @@ void move_check_content(json_t *refusals, json_t *notes, const char *path, json_
 	    st.st_size != field_int(file, "size") || !move_contents_differ(path, file, &st))
 		return;
 	if (field_true(file, "elf"))
-		move_refuse(refusals, path, "copy the file that the application uses to the target node",
-			    "this executable or library differs on the target node");
+		move_add_refusal(refusals, path, "copy the file that the application uses to the target node",
+				 "this executable or library differs on the target node");
 	else
-		move_refuse(notes, path,
-			    "copy the file to the target node if the application depends on its content",
-			    "this open file has other content on the target node");
+		move_add_refusal(notes, path,
+				 "copy the file to the target node if the application depends on its content",
+				 "this open file has other content on the target node");
 }
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */
@@ -308,15 +310,15 @@ static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t
 		return;
 	if (stat(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
 		snprintf(remedy, sizeof(remedy), "create it: mkfifo %s", path);
-		move_refuse(refusals, path, remedy,
-			    "a named pipe that the application uses is missing on the target node");
+		move_add_refusal(refusals, path, remedy,
+				 "a named pipe that the application uses is missing on the target node");
 		return;
 	}
 	pid = process_using(&st);
 	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", (int)pid);
 	if (pid)
-		move_refuse(refusals, path, "stop that process, or have one of the two use another pipe",
-			    reason);
+		move_add_refusal(refusals, path, "stop that process, or have one of the two use another pipe",
+				 reason);
 	else
 		check_owner(refusals, path, pipe, &st);
 }
@@ -362,21 +364,23 @@ static void check_socket(json_t *refusals, const char *app, const char *path, js
 	struct stat st;
 
 	if (above == -ELOOP)
-		move_refuse(refusals, path,
-			    "remove the symlink on the target node, or have the application listen elsewhere",
-			    "the path of the application's socket contains a user's symlink");
+		move_add_refusal(
+			refusals, path,
+			"remove the symlink on the target node, or have the application listen elsewhere",
+			"the path of the application's socket contains a user's symlink");
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return;
 	remedy_remove(path, remedy, sizeof(remedy));
 	if (!S_ISSOCK(st.st_mode))
-		move_refuse(refusals, path, remedy,
-			    "the path of the application's socket is taken by a file that is not a socket");
+		move_add_refusal(
+			refusals, path, remedy,
+			"the path of the application's socket is taken by a file that is not a socket");
 	else if (unix_name_taken(above, last) && !is_proxied_socket(app, above, last))
-		move_refuse(refusals, path, "stop that program, or have one of the two listen elsewhere",
-			    "another program's socket has this name on the target node");
+		move_add_refusal(refusals, path, "stop that program, or have one of the two listen elsewhere",
+				 "another program's socket has this name on the target node");
 	else if (st.st_uid != uid)
-		move_refuse(refusals, path, remedy,
-			    "another user's stale socket has this name on the target node");
+		move_add_refusal(refusals, path, remedy,
+				 "another user's stale socket has this name on the target node");
 }
 
 /* `key` is one digit for the socket type, followed by the name in hex. */
@@ -393,9 +397,9 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 		n++;
 	if (unix_abstract_taken(*key - '0', name, n) &&
 	    !(streams_name(&held, text, n + 1) && streams_holds(app, 0, &held)))
-		move_refuse(refusals, field_string(socket, "name") ?: "@",
-			    "stop that program, or have one of the two listen elsewhere",
-			    "another program's socket has this name on the target node");
+		move_add_refusal(refusals, field_string(socket, "name") ?: "@",
+				 "stop that program, or have one of the two listen elsewhere",
+				 "another program's socket has this name on the target node");
 }
 
 void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Compares the content of the read-only files that are not transferred, such as the libraries of a Python
- * virtual environment in /srv. The source adds "digest" and "elf" to their entries in the ckpt_files() list.
+ * virtual environment in /srv. The source adds "digest" and "elf" to their entries in the ckpt_list_needed_files() list.
  */
 #ifndef SSI_MOVE_CONTENTS_H
 #define SSI_MOVE_CONTENTS_H

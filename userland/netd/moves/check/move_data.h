@@ -11,7 +11,7 @@ struct move_data {
 	json_t *files;	  /* has the requirements that ckpt/check/check_data.h describes */
 	const char *app;  /* the application's name */
 	bool there;	  /* the directories are not copied, and must already be on this node */
-	json_t *recorded; /* data_identities(); netd finishes an interrupted swap of these directories */
+	json_t *recorded; /* data_read_identities(); netd finishes an interrupted swap of these directories */
 };
 void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes);
 

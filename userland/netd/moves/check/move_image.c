@@ -23,7 +23,8 @@ static void check_file_system(json_t *refusals, const char *type)
 
 	snprintf(reason, sizeof(reason), "the kernel lacks the %s file system, which images need", type);
 	if (fs < 0 && errno == ENODEV)
-		move_refuse(refusals, "", "install or allow that kernel module on the target node", reason);
+		move_add_refusal(refusals, "", "install or allow that kernel module on the target node",
+				 reason);
 }
 
 static void check_layers(json_t *refusals)
@@ -32,8 +33,9 @@ static void check_layers(json_t *refusals)
 
 	if ((statfs(IMAGE_LAYERS, &fs) == 0 || statfs(NETD_STATE_DIR, &fs) == 0) &&
 	    (fs.f_type == OVERLAYFS_SUPER_MAGIC || fs.f_type == NFS_SUPER_MAGIC))
-		move_refuse(refusals, IMAGE_LAYERS, "mount a local file system such as ext4 or XFS there",
-			    "this file system cannot hold the writable layer of an image");
+		move_add_refusal(refusals, IMAGE_LAYERS,
+				 "mount a local file system such as ext4 or XFS there",
+				 "this file system cannot hold the writable layer of an image");
 }
 
 static void check_mount(json_t *refusals, json_t *mount)
@@ -46,12 +48,13 @@ static void check_mount(json_t *refusals, json_t *mount)
 		return;
 	fd = image_open_source(source);
 	if (fd == -ELOOP)
-		move_refuse(refusals, source, "replace the symlink with a bind mount on the target node",
-			    "the application has this path as a --mount, but it contains a symlink here");
+		move_add_refusal(
+			refusals, source, "replace the symlink with a bind mount on the target node",
+			"the application has this path as a --mount, but it contains a symlink here");
 	else if (fd < 0)
-		move_refuse(refusals, source,
-			    "create it there, or use --data for a directory that must migrate",
-			    "the application has this path as a --mount, but the target node lacks it");
+		move_add_refusal(refusals, source,
+				 "create it there, or use --data for a directory that must migrate",
+				 "the application has this path as a --mount, but the target node lacks it");
 }
 
 void move_image_check(json_t *refusals, json_t *image)

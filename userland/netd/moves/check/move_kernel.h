@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Checks of the entries "!SYSCTL" and "?PATH" of a ckpt_files() list. Both append to `refusals`. */
+/* Checks of the entries "!SYSCTL" and "?PATH" of a ckpt_list_needed_files() list. Both append to `refusals`. */
 #ifndef SSI_MOVE_KERNEL_H
 #define SSI_MOVE_KERNEL_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Checks the entries "&PORT/PROTOCOL" of a ckpt_files() list: the sockets that a restore must bind. */
+/* Checks the entries "&PORT/PROTOCOL" of a ckpt_list_needed_files() list: the sockets that a restore must bind. */
 #ifndef SSI_MOVE_PORTS_H
 #define SSI_MOVE_PORTS_H
 

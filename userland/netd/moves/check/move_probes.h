@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Checks the entries "*TEXT" of a ckpt_files() list. Their field "kind" says what this node tries out, and
+ * Checks the entries "*TEXT" of a ckpt_list_needed_files() list. Their field "kind" says what this node tries out, and
  * unknown kinds pass:
  *
  *   socket     socket() accepts the three "arguments".

@@ -73,7 +73,7 @@ static double clamp(double ratio, double limit)
 void freeze_time_learn(struct freeze_time_history *history, const struct freeze_time *estimate,
 		       double measured_ms)
 {
-	double largest = estimate->part_ms[freeze_time_dominant(estimate)], error;
+	double largest = estimate->part_ms[freeze_time_dominant_part(estimate)], error;
 	bool early = history->migrations < EARLY;
 
 	if (!(largest > 0 && measured_ms > 0))
@@ -87,7 +87,7 @@ void freeze_time_learn(struct freeze_time_history *history, const struct freeze_
 	history->migrations += early;
 }
 
-enum freeze_time_part freeze_time_dominant(const struct freeze_time *estimate)
+enum freeze_time_part freeze_time_dominant_part(const struct freeze_time *estimate)
 {
 	enum freeze_time_part largest = FREEZE_TIME_BASE;
 

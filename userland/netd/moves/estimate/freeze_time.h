@@ -54,7 +54,7 @@ struct freeze_time freeze_time_estimate(const struct freeze_time_work *work,
 /* Corrects later estimates towards the measurement of the migration that had this `estimate`. */
 void freeze_time_learn(struct freeze_time_history *history, const struct freeze_time *estimate,
 		       double measured_ms);
-enum freeze_time_part freeze_time_dominant(const struct freeze_time *estimate);
+enum freeze_time_part freeze_time_dominant_part(const struct freeze_time *estimate);
 const char *freeze_time_part_name(enum freeze_time_part part);
 
 #endif

@@ -17,9 +17,9 @@ static struct freeze_time_history history; /* of the migrations from this node s
 static struct freeze_time_nodes own_speed(struct netd *n)
 {
 	const struct node_info *self =
-		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), member_self(n->member));
+		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), member_own_number(n->member));
 
-	return (struct freeze_time_nodes){node_slowness(), self ? node_link_mbit(self) : 0};
+	return (struct freeze_time_nodes){node_measure_slowness(), self ? node_link_mbit(self) : 0};
 }
 
 json_t *move_estimate_speed(struct netd *n)
@@ -57,7 +57,8 @@ static uint64_t frozen_memory(const struct move_source *s)
 	if (s->memory_stream) /* the result of pre-copy includes the untracked memory */
 		return left +
 		       (s->sent.end ? 0 : count(json_object_get(s->checked, "memory_stream"), "untracked"));
-	if (!s->tracks || move_converge(s->memory, NULL, 0) != ENOUGH_NOT || (s->sent.end && !s->sent.rounds))
+	if (!s->tracks || move_check_convergence(s->memory, NULL, 0) != ENOUGH_NOT ||
+	    (s->sent.end && !s->sent.rounds))
 		return s->memory;
 	left += count(s->checked, "frozen_memory"); /* CRIU's pre-dumps omit shared memory */
 	return left < s->memory ? left : s->memory;
@@ -128,7 +129,7 @@ static json_t *too_long(const struct freeze_time *d, uint32_t limit_ms)
 			"raise --max-pause, or try again when the application has fewer open or "
 			"changing files",
 	};
-	enum freeze_time_part p = freeze_time_dominant(d);
+	enum freeze_time_part p = freeze_time_dominant_part(d);
 
 	return blocker(json_sprintf("the estimated freeze of %.0f ms exceeds the limit of %u ms; the largest "
 				    "part is %s, at %.0f ms",
@@ -174,7 +175,7 @@ void move_estimate_show(const struct move_source *s, json_t *result)
 	json_object_set_new(result, "link_mbit", json_integer(s->estimate.nodes.link_mbit));
 	json_object_update_new(result, json_pack("{sI so ss}", "estimated_ms", (json_int_t)(d->ms + 0.5),
 						 "estimated_parts", parts, "dominant",
-						 freeze_time_part_name(freeze_time_dominant(d))));
+						 freeze_time_part_name(freeze_time_dominant_part(d))));
 }
 
 void move_estimate_learn(const struct move_source *s, double measured_ms)

@@ -48,7 +48,7 @@ static int64_t sample_ns(void)
 	return clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - start;
 }
 
-double node_slowness(void)
+double node_measure_slowness(void)
 {
 	static int64_t fastest_ns;
 

@@ -117,7 +117,7 @@ int move_program_read(void *program)
 	return err;
 }
 
-bool move_program_ran(struct move_program *p, const char *error)
+bool move_program_has_changed(struct move_program *p, const char *error)
 {
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
@@ -175,7 +175,7 @@ json_t *move_program_list(const struct move_program *p)
 	return list;
 }
 
-void move_program_answered(struct move_program *p, json_t *answer)
+void move_program_handle_answer(struct move_program *p, json_t *answer)
 {
 	json_t *there = json_object_get(answer, "there"), *send = json_object_get(answer, "send"), *which;
 	size_t i;
@@ -213,7 +213,7 @@ json_t *move_program_names(const struct move_program *p)
 	return names;
 }
 
-json_t *move_program_external(const struct move_program *p)
+json_t *move_program_list_external(const struct move_program *p)
 {
 	json_t *keys = json_array();
 

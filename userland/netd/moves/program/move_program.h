@@ -39,7 +39,7 @@ struct move_program {
 	char error[PROGRAM_ERROR];
 };
 
-/* `seen` comes from ckpt_files(), and `data` lists the --data directories. Both are borrowed. */
+/* `seen` comes from ckpt_list_needed_files(), and `data` lists the --data directories. Both are borrowed. */
 struct move_program *move_program_new(const char *app, json_t *seen, json_t *data);
 void move_program_free(struct move_program *p);
 /* These run in worker threads. They return 0, or -errno with a message in p->error. */
@@ -52,7 +52,7 @@ int move_program_send(void *program);
  * target, or if another file that was opened since the check differs there. New files alone prove nothing,
  * because CRIU runs in the same cgroup.
  */
-bool move_program_ran(struct move_program *p, const char *error);
+bool move_program_has_changed(struct move_program *p, const char *error);
 
 /*
  * Returns the time that the target may need to checksum the files. After its netd starts, it has to read
@@ -62,14 +62,14 @@ unsigned int move_program_locate_ms(const struct move_program *p);
 /* Returns the file list for the target as a new reference. */
 json_t *move_program_list(const struct move_program *p);
 /* Record the target's reply (borrowed). */
-void move_program_answered(struct move_program *p, json_t *answer);
+void move_program_handle_answer(struct move_program *p, json_t *answer);
 /*
  * move_program_names() returns {NAME:PATH} for the files that have a different path on the target.
- * move_program_external() returns the names of unlinked files, which CRIU must leave out of the images.
+ * move_program_list_external() returns the names of unlinked files, which CRIU must leave out of the images.
  * Both return a new reference, or NULL for none.
  */
 json_t *move_program_names(const struct move_program *p);
-json_t *move_program_external(const struct move_program *p);
+json_t *move_program_list_external(const struct move_program *p);
 /* Returns {"files","bytes"} for the files to send, or NULL if there are none. */
 json_t *move_program_show(const struct move_program *p);
 /*

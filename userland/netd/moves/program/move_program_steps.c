@@ -14,8 +14,9 @@ static bool program(void *arg)
 	s->program = move_program_new(s->app, json_object_get(s->checked, "files"),
 				      json_object_get(supervisor_hello(move_source_supervisor(s)), "data"));
 	if (s->program && !json_object_get(supervisor_hello(move_source_supervisor(s)), "image"))
-		json_array_append_new(s->program->data, json_string(volumes_place(s->netd, s->app)));
-	return steps_work(&s->steps, move_program_read, s->program);
+		json_array_append_new(s->program->data,
+				      json_string(volumes_mount_point_of_app(s->netd, s->app)));
+	return steps_run_in_thread(&s->steps, move_program_read, s->program);
 }
 
 static bool on_scanned(void *arg, json_t *answer)
@@ -42,7 +43,7 @@ static bool open_files_stream(void *arg)
 
 	if (!s->program->n_which)
 		return false;
-	return move_steps_stream(s, "program-files", json_pack("{ss}", "app", s->app));
+	return move_steps_open_stream(s, "program-files", json_pack("{ss}", "app", s->app));
 }
 
 const struct step source_files_way = {.begin = open_files_stream,
@@ -55,7 +56,7 @@ static bool files(void *arg)
 	if (s->stream < 0)
 		return false;
 	s->program->stream = take_fd(s->stream);
-	return steps_work(&s->steps, move_program_send, s->program);
+	return steps_run_in_thread(&s->steps, move_program_send, s->program);
 }
 
 static enum step_failure on_send_failed(void *arg, int status, json_t *error)

@@ -73,11 +73,12 @@ static void note_executable(json_t *notes, json_t *files, const char *path, cons
 
 	snprintf(key, sizeof(key), "^%s", path);
 	if (json_object_get(files, key) && strcmp(place, path) != 0)
-		move_refuse(notes, path,
-			    "if the program restarts itself or finds its files through that path, restart it "
-			    "after the migration",
-			    "the target node has another version of this executable, or none, so "
-			    "/proc/self/exe will name a copy in " NETD_FILES_DIR);
+		move_add_refusal(
+			notes, path,
+			"if the program restarts itself or finds its files through that path, restart it "
+			"after the migration",
+			"the target node has another version of this executable, or none, so "
+			"/proc/self/exe will name a copy in " NETD_FILES_DIR);
 }
 
 json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, json_t *notes)
@@ -113,7 +114,7 @@ json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, js
 		bytes += (uint64_t)size;
 	}
 	if (runs_there && file_store_refuse(NETD_FILES_DIR, bytes, why, remedy) < 0)
-		move_refuse(refusals, NETD_FILES_DIR, remedy, why);
+		move_add_refusal(refusals, NETD_FILES_DIR, remedy, why);
 	move_program_release(release);
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }

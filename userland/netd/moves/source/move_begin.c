@@ -30,11 +30,12 @@ static bool check_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return steps_supervisor(&s->steps,
-				json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1, "workers",
-					  move_workers_wanted(s), "streams", move_localhost_relays(s),
-					  "target_sockets", move_localhost_datagrams(s)),
-				MOVE_CHECK_MS);
+	return steps_call_supervisor(&s->steps,
+				     json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1, "workers",
+					       move_workers_are_wanted(s), "streams",
+					       move_localhost_relays(s), "target_sockets",
+					       move_localhost_datagrams(s)),
+				     MOVE_CHECK_MS);
 }
 
 static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
@@ -50,8 +51,8 @@ static void check_data(struct move_source *s)
 
 	if (!*node)
 		data_check_target(s->netd, s->app, supervisor_hello(move_source_supervisor(s)),
-				  move_source_target(s), s->refusals);
-	else if (member_find(s->netd->member, node) != s->dst)
+				  move_source_target_name(s), s->refusals);
+	else if (member_find_node(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
 				  json_sprintf("the application has not started yet: it is waiting for %s, "
 					       "which has its --data "
@@ -65,7 +66,7 @@ static void check_ports(struct move_source *s)
 {
 	struct netd *n = s->netd;
 	bool udp = false;
-	uint16_t pinned = claims_pinned(n->claims, s->app, &udp);
+	uint16_t pinned = claims_find_pinned_port(n->claims, s->app, &udp);
 	struct kddm_batch *b;
 	char why[256] = "";
 	int err;
@@ -73,7 +74,7 @@ static void check_ports(struct move_source *s)
 	if (pinned) {
 		add_local_refusal(s,
 				  json_sprintf("the application listens on port %u, which is pinned to %s",
-					       pinned, member_self_name(n->member)),
+					       pinned, member_own_name(n->member)),
 				  json_sprintf("run `netctl port del :%u%s` first", pinned,
 					       udp ? "/udp" : ""));
 		return;
@@ -105,7 +106,7 @@ static bool on_source_checked(void *arg, json_t *answer)
 	json_t *refusals = json_object_get(answer, "refusals");
 
 	s->checked = json_incref(answer);
-	move_omit_init(json_object_get(answer, "files"));
+	move_omit_init_from_files(json_object_get(answer, "files"));
 	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
 	s->memory = (uint64_t)field_int(answer, "memory");
 	s->notices = field_int(answer, "notices") > 0;
@@ -138,8 +139,8 @@ static bool check_target(void *arg)
 	json_object_set_new(request, "program", move_program_list(s->program));
 	json_object_set_new(request, "from_home",
 			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
-	return steps_peer(&s->steps, s->dst, "move-prepare", request,
-			  MOVE_PEER_MS + move_program_locate_ms(s->program));
+	return steps_call_peer(&s->steps, s->dst, "move-prepare", request,
+			       MOVE_PEER_MS + move_program_locate_ms(s->program));
 }
 
 /*
@@ -150,7 +151,7 @@ static void add_target_refusal(struct move_source *s, json_t *reason, json_t *pa
 {
 	char text[512];
 
-	snprintf(text, sizeof(text), "%s: %s", move_source_target(s), json_string_value(reason) ?: "?");
+	snprintf(text, sizeof(text), "%s: %s", move_source_target_name(s), json_string_value(reason) ?: "?");
 	json_array_append_new(s->refusals,
 			      json_pack("{s:s s:i s:s s:i s:s}", "reason", text, "fd", -1, "path",
 					json_string_value(path) ?: "", "pid", 0, "remedy",
@@ -166,22 +167,23 @@ static enum step_failure on_target_check_failed(void *arg, int status, json_t *e
 	if (status < 0)
 		return STEP_FAILS;
 	if (field_true(error, "loading"))
-		move_retry_target_loading(s);
+		move_retry_on_target_loading(s);
 	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
 	return STEP_CONTINUES;
 }
 
 static json_t *dry_run_answer(struct move_source *s)
 {
-	json_t *answer = json_pack("{s:s s:s s:b s:O s:O*}", "app", s->app, "node", move_source_target(s),
-				   "dry_run", 1, "refusals", s->refusals, "notes",
+	json_t *answer = json_pack("{s:s s:s s:b s:O s:O*}", "app", s->app, "node",
+				   move_source_target_name(s), "dry_run", 1, "refusals", s->refusals, "notes",
 				   json_object_get(s->checked, "notes"));
 
 	json_object_set_new(answer, "program", move_program_show(s->program));
 	json_array_append_new(json_object_get(answer, "notes"),
-			      move_program_note(s->program, move_source_target(s)));
+			      move_program_note(s->program, move_source_target_name(s)));
 	if (s->streams)
-		move_split_note(json_object_get(s->checked, "parted"), json_object_get(answer, "notes"));
+		move_note_split_connections(json_object_get(s->checked, "parted"),
+					    json_object_get(answer, "notes"));
 	if (json_array_size(json_object_get(s->checked, "parted"))) /* the balancer does not split them */
 		json_object_set_new(
 			answer, "local_connections",
@@ -213,7 +215,7 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 	json_auto_t *lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
 
 	if (!field_true(answer, "streams"))
-		move_split_refuse(json_object_get(s->checked, "parted"), s->refusals);
+		move_refuse_split_connections(json_object_get(s->checked, "parted"), s->refusals);
 	if (lost)
 		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
 				   json_object_get(lost, "remedy"));
@@ -240,16 +242,16 @@ static bool on_target_checked(void *arg, json_t *answer)
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
 	move_data_stream_choose(s, answer);
-	move_program_answered(s->program, json_object_get(answer, "program"));
+	move_program_handle_answer(s->program, json_object_get(answer, "program"));
 	move_memory_choose(s, answer);
 	move_workers_choose(s, answer);
 	s->conns.has_workers = s->workers.used;
-	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target(s));
+	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
 	move_estimate_begin(s, json_object_get(answer, "speed"));
 	if (answer) /* a target that has rejected the request has not named its features */
 		refuse_missing_features(s, answer);
 	if (json_array_size(s->refusals))
-		move_retry_refused(s);
+		move_retry_on_refusal(s);
 	if (s->how == MOVE_DRY_RUN)
 		move_source_end(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
@@ -257,7 +259,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	else if (!move_source_has_name(s))
 		move_source_end(s, answer_error("`netctl apps` shows its current node",
 						"the application exited in the meantime"));
-	return !move_source_over(s);
+	return !move_source_is_over(s);
 }
 
 const struct step source_check_there = {
@@ -275,7 +277,7 @@ static bool record(void *arg)
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	struct move_value m = {
 		.id = s->id,
-		.src = (uint16_t)member_self(n->member),
+		.src = (uint16_t)member_own_number(n->member),
 		.dst = (uint16_t)s->dst,
 		.step = MOVE_PREPARED,
 		.since_ms = datapath_unix_ms(),
@@ -283,14 +285,15 @@ static bool record(void *arg)
 	int err = b ? 0 : -ENOMEM;
 
 	if (!err)
-		err = kddm_grab(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m), KDDM_ABSENT, m.src);
+		err = kddm_grab_object(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m), KDDM_ABSENT,
+				       m.src);
 	if (!err)
 		err = move_app_state(b, n, s->app, m.src, APP_MOVING, 0);
 	if (!err)
 		err = data_expect_migration(b, n, s->app, supervisor_hello(move_source_supervisor(s)),
-					    move_source_target(s));
+					    move_source_target_name(s));
 	s->data_busy = err == -EAGAIN;
-	return steps_submit(&s->steps, b, err);
+	return steps_submit_batch(&s->steps, b, err);
 }
 
 static bool recorded(void *arg, json_t *answer)
@@ -338,7 +341,7 @@ static bool prepare(void *arg)
 
 	json_object_set_new(request, "program", move_program_names(s->program));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
-	return steps_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
+	return steps_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 
 /* Use only features that both supervisors support, since either may be older than netd. */
@@ -349,7 +352,7 @@ static bool prepared(void *arg, json_t *answer)
 	s->verifies = member_setting_uint(s->netd->member, "verify");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
-	s->queues = field_true(answer, "queues") && datapath_pending_conns(s->netd->datapath);
+	s->queues = field_true(answer, "queues") && datapath_supports_pending_conns(s->netd->datapath);
 	return true;
 }
 
@@ -363,7 +366,7 @@ const struct step source_prepare = {.begin = prepare, .done = prepared};
  */
 static bool is_untracked(const struct move_source *s)
 {
-	return !s->tracks && !s->memory_stream && move_converge(s->memory, NULL, 0) == ENOUGH_NOT;
+	return !s->tracks && !s->memory_stream && move_check_convergence(s->memory, NULL, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
@@ -375,14 +378,14 @@ static bool rounds(void *arg)
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (s->memory_stream)
-		return move_steps_rounds(s, 0, data && !s->data.used);
+		return move_steps_run_rounds(s, 0, data && !s->data.used);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
 		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if (!s->tracks && !data)
 		return false;
-	return move_steps_rounds(s, s->tracks ? s->memory : 0, data && !s->data.used);
+	return move_steps_run_rounds(s, s->tracks ? s->memory : 0, data && !s->data.used);
 }
 
 static bool rounds_done(void *arg, json_t *answer)
@@ -420,7 +423,7 @@ static bool check_limit(void *arg)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
 	error = answer_error(NULL, "%s", field_string(blocker, "reason"));
-	steps_answer(&s->steps, 0, NULL, error);
+	steps_resume_with_answer(&s->steps, 0, NULL, error);
 	json_decref(error);
 	json_decref(blocker);
 	return true;
@@ -443,7 +446,7 @@ static bool notice(void *arg)
 	if (!s->notices)
 		return false;
 	request = move_notice_request(s->netd, "moving", s->dst, &ms);
-	return steps_supervisor(&s->steps, request, ms);
+	return steps_call_supervisor(&s->steps, request, ms);
 }
 
 static bool on_notice_reply(void *arg, json_t *answer)
@@ -495,7 +498,7 @@ static bool ready(void *arg)
 	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
 	s->pause = freeze_watch_begin(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
 	freeze_watch_until(s->pause, 0, "CRIU is ready");
-	return steps_supervisor(&s->steps, move_source_images(s, "ready"), MOVE_BULK_MS);
+	return steps_call_supervisor(&s->steps, move_source_image_request(s, "ready"), MOVE_BULK_MS);
 }
 
 static bool on_criu_ready(void *arg, json_t *answer)
@@ -510,7 +513,7 @@ static bool on_criu_ready(void *arg, json_t *answer)
 const struct step source_ready = {
 	.begin = ready,
 	.done = on_criu_ready,
-	.failed = move_retry_supervisor_failed,
+	.failed = move_retry_on_supervisor_failure,
 	.what = "cannot prepare the dump",
 };
 
@@ -518,7 +521,7 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_stream(s, "move-image", move_source_restore_terms(s, s->pipes, true));
+	return move_steps_open_stream(s, "move-image", move_source_restore_terms(s, s->pipes, true));
 }
 
 const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
@@ -531,9 +534,9 @@ static bool await(void *arg)
 {
 	struct move_source *s = arg;
 
-	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target(s));
-	return steps_peer(&s->steps, s->dst, "move-await",
-			  json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
+	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target_name(s));
+	return steps_call_peer(&s->steps, s->dst, "move-await",
+			       json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
 }
 
 /* After a timeout, the rest of the preparation lengthens the freeze by an unknown amount. */
@@ -547,7 +550,7 @@ static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 		return STEP_CONTINUES;
 	snprintf(s->why, sizeof(s->why),
 		 "refused by --max-pause: %s is not ready after %d s; try again when it is less busy",
-		 move_source_target(s), MOVE_AWAIT_MS / 1000);
+		 move_source_target_name(s), MOVE_AWAIT_MS / 1000);
 	return STEP_FAILS;
 }
 
@@ -567,20 +570,21 @@ static json_t *busy_error(const char *remedy, const char *reason)
 /* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 	const struct move_source *other = move_source_find(n, app);
 	struct claims_conflict rival;
 	struct app_value v;
 
-	if (!objects_app(&n->sets, app, &v, NULL) || v.node != self)
+	if (!objects_read_app(&n->sets, app, &v, NULL) || v.node != self)
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (dst == self)
 		return answer_error("`netctl nodes` lists the other nodes",
-				    "the application is already running on %s", member_name(n->member, dst));
-	if (!member_alive(n->member, dst))
+				    "the application is already running on %s",
+				    member_node_name(n->member, dst));
+	if (!member_node_is_alive(n->member, dst))
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
-				    member_name(n->member, dst));
+				    member_node_name(n->member, dst));
 	if (other && other->how == MOVE_DRY_RUN)
 		return busy_error("try again in a moment", "a dry run is examining the application");
 	if (other || kddm_find(n->sets.moves, app, strlen(app)))
@@ -590,7 +594,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		return answer_error(
 			"choose a node that does not serve the port, or stop one of the two backends",
 			"%s already serves port %u on %s", rival.name, rival.port,
-			member_name(n->member, dst));
+			member_node_name(n->member, dst));
 	if (v.state != APP_RUNNING)
 		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
@@ -605,7 +609,7 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 		       struct peer_call *call)
 {
 	json_t *refused = refuse_start(n, app, order->dst);
-	uint64_t id = (uv_hrtime() << 10 | member_self(n->member)) & INT64_MAX;
+	uint64_t id = (uv_hrtime() << 10 | member_own_number(n->member)) & INT64_MAX;
 	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
 	if (move_retry_is_momentary(refused) && move_retry_schedule(n, app, *order, call)) {

@@ -12,17 +12,18 @@
 
 static json_t *cancel_outcome(struct netd *n, const char *app, bool changed)
 {
-	uint32_t self = member_self(n->member);
+	uint32_t self = member_own_number(n->member);
 	struct app_value v;
 
-	if (!objects_app(&n->sets, app, &v, NULL))
+	if (!objects_read_app(&n->sets, app, &v, NULL))
 		return answer_error("`netctl apps` lists the running applications",
 				    "the application has exited");
 	if (v.node != self)
 		return answer_error("use `netctl migrate` to migrate it back",
 				    "too late: the application is already on %s",
-				    member_name(n->member, v.node));
-	return json_pack("{ss ss sb}", "app", app, "node", member_name(n->member, self), "changed", changed);
+				    member_node_name(n->member, v.node));
+	return json_pack("{ss ss sb}", "app", app, "node", member_node_name(n->member, self), "changed",
+			 changed);
 }
 
 void move_cancel_answer(struct move_source *s)
@@ -70,16 +71,16 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_app(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
 		apps_fail_unknown(n, r, app);
 		return;
 	}
-	ask_node(n, r, objects_move(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
+	ask_node(n, r, objects_read_move(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
 		 json_pack("{ss}", "app", app), MOVE_BULK_MS);
 }
 
 int move_cancel_start(struct netd *n)
 {
 	ctl_register(n->ctl, "cancel", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_cancel, n);
-	return peer_handle(n->peers, "move-cancel", peer_cancel, n);
+	return peer_register_handler(n->peers, "move-cancel", peer_cancel, n);
 }

@@ -9,7 +9,7 @@
 
 #define SHORT_MS 100 /* a last iteration of this length is not worth a throttle */
 
-enum enough move_converge(uint64_t memory, const uint64_t *sent, unsigned int n)
+enum enough move_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
 	if ((n ? sent[n - 1] : memory) <= CONVERGED_MAX)
 		return ENOUGH_SMALL;
@@ -25,7 +25,7 @@ unsigned int move_converge_throttle(unsigned int percent, unsigned int n, uint64
 	return fits || n >= ROUNDS_THROTTLED_MAX ? 0 : (percent ?: 100) / 2;
 }
 
-uint64_t move_converge_left(const uint64_t *sent, unsigned int n)
+uint64_t move_converge_next_bytes(const uint64_t *sent, unsigned int n)
 {
 	if (n < 2)
 		return 0; /* pre-copy ends after one iteration only if that was small */

@@ -26,13 +26,13 @@ static bool freeze_early(void *arg)
 {
 	struct move_source *s = arg;
 
-	pace_lift(s->bulk.pace); /* --bandwidth limits only pre-copy */
+	pace_remove_limit(s->bulk.pace); /* --bandwidth limits only pre-copy */
 	if (s->how != MOVE_STILL)
 		return false;
 	s->t_freeze = uv_hrtime();
 	freeze_watch_set_kind(s->pause, FREEZE_FOR_MOVE);
 	freeze_watch_until(s->pause, 0, "all processes are frozen");
-	return steps_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
+	return steps_call_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
 }
 
 const struct step source_freeze_early = {.begin = freeze_early, .what = "cannot freeze the application"};
@@ -59,7 +59,7 @@ static bool hold_ports(void *arg)
 	 * Also start queuing only after the target does. A packet that arrives in between is then accepted
 	 * here and queued there; in the opposite order it would be queued only here, and lost.
 	 */
-	datapath_hold_late(n->datapath, s->app);
+	datapath_hold_postpone(n->datapath, s->app);
 	/*
 	 * Rewrite the record in the same log entry. This keeps the batch from being empty and makes it fail
 	 * as a whole if the target's failure has aborted the migration.
@@ -69,14 +69,14 @@ static bool hold_ports(void *arg)
 	if (!err)
 		err = move_ports_hold(b, n, s->app, s->dst);
 	if (!err) /* an abort writes this too, so this ensures that the abort fits into one entry */
-		err = move_app_state(b, n, s->app, member_self(n->member), APP_MOVING, 0);
+		err = move_app_state(b, n, s->app, member_own_number(n->member), APP_MOVING, 0);
 	if (!err)
 		err = claims_outgoing_hold(n->claims, b, s->app, s->dst, s->why, sizeof(s->why));
 	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
 		err = datapath_flows_add_orphans(n->datapath, b, s->app);
-	return steps_submit(&s->steps, b, err);
+	return steps_submit_batch(&s->steps, b, err);
 }
 
 /*
@@ -89,8 +89,8 @@ static enum step_failure on_hold_failed(void *arg, int status, json_t *error)
 	struct move_value m;
 
 	if ((status != -EBUSY && status != -EEXIST && status != -ENOENT && status != -ESTALE) ||
-	    s->steps.tries >= HOLDS_MAX || !objects_move(&s->netd->sets, s->app, &m, NULL) || m.id != s->id ||
-	    m.step != MOVE_PREPARED)
+	    s->steps.tries >= HOLDS_MAX || !objects_read_move(&s->netd->sets, s->app, &m, NULL) ||
+	    m.id != s->id || m.step != MOVE_PREPARED)
 		return STEP_FAILS;
 	*s->why = '\0';
 	return STEP_AGAIN;
@@ -107,9 +107,9 @@ const struct step source_hold = {
 static bool wait_for_hold(void *arg)
 {
 	struct move_source *s = arg;
-	uint32_t nodes[] = {member_self(s->netd->member), s->dst};
+	uint32_t nodes[] = {member_own_number(s->netd->member), s->dst};
 
-	return steps_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
+	return steps_await_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
 }
 
 /* Two backends of one port may have started migrating to the same node at the same time. */
@@ -134,24 +134,25 @@ static bool dump(void *arg)
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	datapath_hold_now(s->netd->datapath, s->app);
+	datapath_hold_start_now(s->netd->datapath, s->app);
 	if (s->how != MOVE_STILL)
 		s->t_freeze = uv_hrtime();
 	if (s->queues) /* no final handshake ACK can reach this node any more */
-		move_images_half_open(s->netd->datapath, s->app);
+		move_images_save_half_open(s->netd->datapath, s->app);
 	s->queued = move_images_keep_queued(s->app);
-	freeze_watch_until(s->pause, move_source_reads(s), "CRIU has dumped the application");
-	return steps_supervisor_fd(&s->steps, move_source_images(s, "dump"), stream, MOVE_ROUND_MS);
+	freeze_watch_until(s->pause, move_source_reread_bytes(s), "CRIU has dumped the application");
+	return steps_call_supervisor_with_fd(&s->steps, move_source_image_request(s, "dump"), stream,
+					     MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
 static bool dumped(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	struct sockdiag *diag = datapath_diag(s->netd->datapath);
+	struct sockdiag *diag = datapath_get_sock_diag(s->netd->datapath);
 
 	sockdiag_note_closing(diag, true);
-	if (claims_outgoing_unheld(s->netd->claims, s->app) || move_ports_unheld(s->netd, s->app)) {
+	if (claims_has_unheld_outgoing(s->netd->claims, s->app) || move_has_unheld_ports(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
 		move_source_fail(
@@ -170,7 +171,7 @@ static bool dumped(void *arg, json_t *answer)
 const struct step source_dump = {
 	.begin = dump,
 	.done = dumped,
-	.failed = move_retry_supervisor_failed,
+	.failed = move_retry_on_supervisor_failure,
 	.what = "cannot dump the application",
 };
 
@@ -188,10 +189,10 @@ static bool pin_remaining_flows(void *arg)
 	int n = datapath_flows_add_orphans(s->netd->datapath, b, s->app);
 	int others = n < 0 ? 0 : claims_outgoing_add_exceptions(s->netd->claims, b, s->app);
 
-	sockdiag_note_closing(datapath_diag(s->netd->datapath), false);
+	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);
 	n = others < 0 ? others : n + others;
 	if (n)
-		return steps_submit(&s->steps, b, n < 0 ? n : 0);
+		return steps_submit_batch(&s->steps, b, n < 0 ? n : 0);
 	kddm_batch_free(b);
 	return false;
 }
@@ -206,9 +207,10 @@ static bool send_images(void *arg)
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	freeze_watch_until(s->pause, 0, "%s has received the images", move_source_target(s));
+	freeze_watch_until(s->pause, 0, "%s has received the images", move_source_target_name(s));
 	move_source_ask_target(s);
-	return steps_supervisor_fd(&s->steps, move_image_request("send", s->app), stream, MOVE_ROUND_MS);
+	return steps_call_supervisor_with_fd(&s->steps, move_image_request("send", s->app), stream,
+					     MOVE_ROUND_MS);
 }
 
 const struct step source_send = {.begin = send_images, .what = "cannot send the images"};

@@ -29,7 +29,7 @@
 /* Read this migration's current record. Returns false if there is none. */
 static bool source_record_read(struct move_source *s, struct move_value *m)
 {
-	return objects_move(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
+	return objects_read_move(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
 }
 
 /* ---- querying the target about its copy ---- */
@@ -51,15 +51,16 @@ static void source_target_done(void *arg, int status, json_t *answer)
 							      : COPY_REPORTED;
 	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
-		losses_add(s->app, answer);
+		packet_losses_add(s->app, answer);
 	} else if (!*s->why || s->copy == COPY_RETURNED) {
-		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target(s), answer_why(status, answer));
+		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
+			 answer_why(status, answer));
 	}
 	s->t_resumed = uv_hrtime();
 	if (source_record_read(s, &m) && m.step == MOVE_FLIPPED)
 		source_settle(s);
 	else if (status < 0 || error)
-		move_source_undo(s);
+		move_source_roll_back(s);
 	/* Otherwise the copy is running on the target, and this node has yet to apply the record update. */
 	move_source_unref(s);
 }
@@ -93,7 +94,7 @@ static void source_schedule_query(struct move_source *s)
 {
 	s->copy = COPY_AWAITED;
 	s->pending++;
-	later_call(s->netd->loop, ASK_STEP_MS, source_ask_again, s);
+	deferred_call_schedule(s->netd->loop, ASK_STEP_MS, source_ask_again, s);
 }
 
 /* ---- success: terminate the local copy ---- */
@@ -105,7 +106,7 @@ static uint64_t source_dumped_bytes(const struct move_source *s)
 
 static json_t *source_summary(struct move_source *s)
 {
-	json_t *o = json_pack("{s:s s:s s:f s:f s:i}", "app", s->app, "node", move_source_target(s),
+	json_t *o = json_pack("{s:s s:s s:f s:f s:i}", "app", s->app, "node", move_source_target_name(s),
 			      "frozen_ms", (double)(s->t_resumed - s->t_freeze) / 1e6, "total_ms",
 			      (double)(s->t_resumed - s->t_start) / 1e6, "rounds", (int)s->sent.rounds + 1);
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
@@ -126,7 +127,7 @@ static json_t *source_summary(struct move_source *s)
 	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
-	json_object_set_new(o, "notes", move_check_notes(s->checked));
+	json_object_set_new(o, "notes", move_check_list_notes(s->checked));
 	move_bulk_show(&s->bulk, o);
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
@@ -141,12 +142,12 @@ static void source_connect_stdio(struct move_source *s)
 {
 	struct app_value v;
 
-	if (objects_app(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
+	if (objects_read_app(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
 		move_stdio_connect(s->netd, s->app);
-	else if (s->resumed && member_alive(s->netd->member, s->dst))
-		move_stdio_from(s->netd, s->app, s->dst);
+	else if (s->resumed && member_node_is_alive(s->netd->member, s->dst))
+		move_stdio_drain_from_node(s->netd, s->app, s->dst);
 	else
-		apps_lost(s->netd, s->app, s->dst);
+		apps_report_app_lost(s->netd, s->app, s->dst);
 }
 
 static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
@@ -154,19 +155,19 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	struct move_value m;
 
-	apps_tell_source(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
+	apps_apply_source_address(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",
 			    answer_why(status, error));
-	datapath_sweep(s->netd->datapath, s->app);
+	datapath_destroy_leftover_connections(s->netd->datapath, s->app);
 	datapath_hold_release(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
 		move_record_remove(s->netd, s->app);
 	source_connect_stdio(s);
 	if (s->resumed) {
-		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app, move_source_target(s),
-			   (double)(s->t_resumed - s->t_freeze) / 1e6,
+		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app,
+			   move_source_target_name(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
 			   (double)(s->t_resumed - s->t_start) / 1e6);
 		move_estimate_learn(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
 		move_source_end(s, source_summary(s));
@@ -174,21 +175,23 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 		move_source_end(s, answer_error("`netctl apps` shows its state",
 						"the application now belongs to %s, which has not confirmed "
 						"that it is running",
-						move_source_target(s)));
+						move_source_target_name(s)));
 	}
 	move_source_unref(s);
 }
 
 static void source_discard(struct move_source *s)
 {
-	const bool keeps_data = data_is_here(s->netd, s->app, supervisor_hello(move_source_supervisor(s)));
+	const bool keeps_data =
+		data_dirs_are_local(s->netd, s->app, supervisor_hello(move_source_supervisor(s)));
 
 	if (s->state == SOURCE_DISCARDS)
 		return;
 	move_source_set_state(s, SOURCE_DISCARDS);
-	move_source_ask(
-		s, json_pack("{ss ss*}", "op", "discard", "node", keeps_data ? NULL : move_source_target(s)),
-		SUPERVISOR_MS, source_discarded);
+	move_source_ask_supervisor(s,
+				   json_pack("{ss ss*}", "op", "discard", "node",
+					     keeps_data ? NULL : move_source_target_name(s)),
+				   SUPERVISOR_MS, source_discarded);
 }
 
 /* ---- rollback: resume the local copy ---- */
@@ -222,16 +225,16 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
 			    answer_why(status, error));
 	/* The source discards its hold queue at the switchover. */
-	if (!over && s->copy == COPY_RETURNED && move_ports_unheld(s->netd, s->app))
+	if (!over && s->copy == COPY_RETURNED && move_has_unheld_ports(s->netd, s->app))
 		loss_report(s->app, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
 	if (over && move_source_has_name(s))
-		apps_release(s->netd, s->app);
+		apps_release_name(s->netd, s->app);
 	move_images_queued_from(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
 	datapath_hold_release(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
-		move_source_again(s);
+		move_source_retry(s);
 	move_source_end(s, answer_error(rollback_remedy(s),
 					over ? "not migrated, and exited on the source node: %s"
 					     : "not migrated, still running on the source node: %s",
@@ -249,12 +252,12 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	freeze_watch_until(s->pause, 0, "the supervisor resumes the application");
 	if (!s->cancel && s->again == AGAIN_NOT &&
 	    (move_memory_give_up(s) ||
-	     (s->dumped && (move_program_ran(s->program, s->why) || move_workers_give_up(s)))))
+	     (s->dumped && (move_program_has_changed(s->program, s->why) || move_workers_give_up(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */
-			move_images_queued(s->netd->datapath, s->app, NULL, QUEUED_CONNECTION);
-		move_source_ask(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
+			move_images_reinject_queues(s->netd->datapath, s->app, NULL, QUEUED_CONNECTION);
+		move_source_ask_supervisor(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
 		source_thawed(s, move_source_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);
@@ -272,7 +275,7 @@ static bool source_can_abort(struct move_source *s)
 
 	if (s->state == SOURCE_ENDED || !source_record_read(s, &m))
 		return false;
-	does = source_does(m.step, s->copy);
+	does = source_decide_action(m.step, s->copy);
 	return does == SOURCE_CONTINUES || does == SOURCE_TAKES_BACK;
 }
 
@@ -288,7 +291,7 @@ static void source_finish_unrecorded(struct move_source *s)
 
 	if (s->state >= SOURCE_DISCARDS || source_record_read(s, &m))
 		return;
-	if (state == SUPERVISOR_FROZEN || state == SUPERVISOR_MOVED) {
+	if (state == SUPERVISOR_DUMPED || state == SUPERVISOR_MOVED) {
 		source_discard(s);
 		return;
 	}
@@ -318,7 +321,7 @@ static void source_abort_committed(void *arg, const struct kddm_result *result)
 	struct move_source *s = arg;
 
 	if (kddm_result_error(result) < 0 && source_can_abort(s)) {
-		later_call(s->netd->loop, ABORT_RETRY_MS, source_abort_again, s);
+		deferred_call_schedule(s->netd->loop, ABORT_RETRY_MS, source_abort_again, s);
 		return;
 	}
 	source_finish_unrecorded(s);
@@ -341,18 +344,19 @@ static void source_abort(struct move_source *s)
 	if (b)
 		err = move_record_step(b, n, s->app, MOVE_ABORTED, s->why);
 	if (!err)
-		err = move_ports_give(b, n, s->app, member_self(n->member));
+		err = move_ports_transfer(b, n, s->app, member_own_number(n->member));
 	if (!err && s->copy == COPY_RETURNED)
-		err = move_take_back(b, n, s->app, s->dst, supervisor_status(move_source_supervisor(s))->pid);
+		err = move_return_to_source(b, n, s->app, s->dst,
+					    supervisor_status(move_source_supervisor(s))->pid);
 	if (!err && s->copy == COPY_RETURNED)
 		err = data_return_to_source(b, n, s->app, supervisor_hello(move_source_supervisor(s)))
-			      ?: volumes_take_back(b, n, s->app);
+			      ?: volumes_return_to_source(b, n, s->app);
 	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
-		err = move_app_state(b, n, s->app, member_self(n->member), APP_RUNNING, 0);
+		err = move_app_state(b, n, s->app, member_own_number(n->member), APP_RUNNING, 0);
 	move_source_submit(s, b, err, source_abort_committed);
 }
 
-void move_source_undo(struct move_source *s)
+void move_source_roll_back(struct move_source *s)
 {
 	switch (s->state) {
 	case SOURCE_CHECKS:
@@ -381,7 +385,7 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
 		vsnprintf(s->why, sizeof(s->why), fmt, ap);
 		va_end(ap);
 	}
-	move_source_undo(s);
+	move_source_roll_back(s);
 }
 
 /* ---- reacting to the migration record ---- */
@@ -396,14 +400,14 @@ static void source_settle(struct move_source *s)
 
 	if (!source_record_read(s, &m))
 		return;
-	switch (source_does(m.step, s->copy)) {
+	switch (source_decide_action(m.step, s->copy)) {
 	case SOURCE_CONTINUES:
 		break;
 	case SOURCE_THAWS:
 		source_roll_back(s, m.reason);
 		break;
 	case SOURCE_WAITS:
-		freeze_watch_decided(s->pause, "%s resumes the application", move_source_target(s));
+		freeze_watch_decided(s->pause, "%s resumes the application", move_source_target_name(s));
 		break;
 	case SOURCE_ASKS:
 		source_schedule_query(s);
@@ -421,12 +425,12 @@ static void source_settle(struct move_source *s)
  * Abort a record that has no migration object. Its write was committed after the migration had been
  * abandoned.
  */
-void move_source_orphan(struct netd *n, const char *app)
+void move_source_abort_orphan(struct netd *n, const char *app)
 {
 	struct move_value m;
 
-	if (apps_settled(n) && !move_source_find(n, app) && objects_move(&n->sets, app, &m, NULL) &&
-	    m.src == member_self(n->member) && m.step < MOVE_FLIPPED)
+	if (apps_are_settled(n) && !move_source_find(n, app) && objects_read_move(&n->sets, app, &m, NULL) &&
+	    m.src == member_own_number(n->member) && m.step < MOVE_FLIPPED)
 		move_source_reconcile(n, app, &m);
 }
 
@@ -435,15 +439,16 @@ void move_source_record_changed(struct netd *n, const char *app, const struct mo
 	struct move_source *s = move_source_find(n, app);
 
 	if (!s)
-		move_source_orphan(n, app);
+		move_source_abort_orphan(n, app);
 	if (!s || s->id != m->id)
 		return;
 	/* drained after it accepted the migration */
-	if (m->step == MOVE_PREPARED && member_drained(n->member, s->dst))
-		move_source_fail(s, "%s is drained", move_source_target(s));
+	if (m->step == MOVE_PREPARED && member_node_is_drained(n->member, s->dst))
+		move_source_fail(s, "%s is drained", move_source_target_name(s));
 	else if (m->step == MOVE_IMAGE_COMPLETE && s->state == SOURCE_MOVES)
-		freeze_watch_until(s->pause, s->sent.bytes + source_dumped_bytes(s) + move_source_reads(s),
-				   "%s has restored the application", move_source_target(s));
+		freeze_watch_until(s->pause,
+				   s->sent.bytes + source_dumped_bytes(s) + move_source_reread_bytes(s),
+				   "%s has restored the application", move_source_target_name(s));
 	else
 		source_settle(s);
 }
@@ -452,7 +457,7 @@ void move_source_record_changed(struct netd *n, const char *app, const struct mo
  * Another node removed the record: the application exited on the target before this node learned that it
  * was running.
  */
-void move_source_removed(struct netd *n, const char *app, const struct move_value *m)
+void move_source_on_record_removed(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_source *s = move_source_find(n, app);
 
@@ -484,7 +489,7 @@ void move_source_reconcile(struct netd *n, const char *app, const struct move_va
 	move_source_unref(s);
 }
 
-void move_sources_unrecorded(struct netd *n)
+void move_finish_unrecorded_sources(struct netd *n)
 {
 	for (struct move_source *s = n->moves->sources, *next; s; s = next) {
 		next = s->next;
@@ -493,7 +498,7 @@ void move_sources_unrecorded(struct netd *n)
 	}
 }
 
-void move_source_exited(struct netd *n, const char *app)
+void move_source_on_app_exited(struct netd *n, const char *app)
 {
 	struct move_source *s = move_source_find(n, app);
 
@@ -501,7 +506,7 @@ void move_source_exited(struct netd *n, const char *app)
 		move_source_fail(s, "the application exited");
 }
 
-void move_source_supervisor_gone(struct netd *n, const char *app)
+void move_source_on_supervisor_gone(struct netd *n, const char *app)
 {
 	struct move_source *s = move_source_find(n, app);
 

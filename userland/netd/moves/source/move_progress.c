@@ -19,7 +19,7 @@ static void sample(struct move_source *s)
 {
 	struct move_progress *p = &s->progress;
 	const uint64_t now = (uv_hrtime() - s->t_start) / NS_PER_MS, ms = now - p->sample.ms;
-	const uint64_t sent = pace_bytes(s->bulk.pace);
+	const uint64_t sent = pace_count_bytes(s->bulk.pace);
 
 	if (ms < SAMPLE_MS)
 		return;
@@ -34,7 +34,7 @@ static void enforce_max_pause(struct move_source *s)
 	const uint64_t ms = (uv_hrtime() - s->t_freeze) / NS_PER_MS;
 
 	if (!s->max_pause_ms || s->t_freeze == s->t_start || ms <= s->max_pause_ms ||
-	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_over(s))
+	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_is_over(s))
 		return;
 	s->again = AGAIN_MOMENTARY;
 	move_source_fail(s,
@@ -70,7 +70,7 @@ json_t *move_progress_show(struct move_source *s)
 
 	sample(s);
 	change_rate = p->change_rate + p->dirty_rate;
-	return json_pack("{sI sI sI so? so? so?}", "sent_bytes", (json_int_t)pace_bytes(s->bulk.pace),
+	return json_pack("{sI sI sI so? so? so?}", "sent_bytes", (json_int_t)pace_count_bytes(s->bulk.pace),
 			 "left_bytes", (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate,
 			 "change_rate",
 			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,

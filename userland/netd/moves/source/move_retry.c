@@ -49,7 +49,7 @@ static void again_end(struct again *a)
 	while (*p != a)
 		p = &(*p)->next;
 	*p = a->next;
-	later_cancel(&a->timer);
+	deferred_call_cancel(&a->timer);
 	free(a);
 }
 
@@ -59,7 +59,7 @@ static void again_step(void *arg)
 
 	a->timer = NULL;
 	if (a->netd->moves && kddm_find(a->netd->sets.moves, a->app, strlen(a->app)) && ++a->steps < STEPS) {
-		a->timer = later_call(a->netd->loop, STEP_MS, again_step, a);
+		a->timer = deferred_call_schedule(a->netd->loop, STEP_MS, again_step, a);
 		return;
 	}
 	if (a->netd->moves)
@@ -98,11 +98,11 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_order orde
 	snprintf(a->app, sizeof(a->app), "%s", app);
 	waiting = a;
 	log_info("migration of %s: retry %u follows in %u ms", app, order.retries, delay_ms);
-	a->timer = later_call(n->loop, delay_ms, again_step, a);
+	a->timer = deferred_call_schedule(n->loop, delay_ms, again_step, a);
 	return true;
 }
 
-bool move_source_again(struct move_source *s)
+bool move_source_retry(struct move_source *s)
 {
 	struct move_order order = {.dst = s->dst,
 				   .how = s->how,
@@ -133,7 +133,7 @@ bool move_retry_is_momentary(json_t *refusal)
 }
 
 /* The first attempt had no lasting refusal, so one that has appeared since may also go away. */
-void move_retry_refused(struct move_source *s)
+void move_retry_on_refusal(struct move_source *s)
 {
 	json_t *refusal;
 	size_t i;
@@ -144,17 +144,17 @@ void move_retry_refused(struct move_source *s)
 			return;
 	}
 	s->again = AGAIN_MOMENTARY;
-	move_source_again(s);
+	move_source_retry(s);
 }
 
 /* The target waits for most of MOVE_PEER_MS before each such answer. */
-void move_retry_target_loading(struct move_source *s)
+void move_retry_on_target_loading(struct move_source *s)
 {
 	if (s->retries < DATAPATH_LOAD_MS / MOVE_PEER_MS)
 		s->until_ns = uv_hrtime() + LIMIT_NS;
 }
 
-enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error)
+enum step_failure move_retry_on_supervisor_failure(void *arg, int status, json_t *error)
 {
 	json_int_t code = field_int(error, "code");
 	struct move_source *s = arg;

@@ -50,7 +50,7 @@ static bool has_images(const struct move_rounds *r)
 /* The tracker measures its part. For the images, the last iteration predicts the next. */
 static uint64_t expected_rest(const struct move_rounds *r)
 {
-	const uint64_t left = move_converge_left(r->sent, r->n);
+	const uint64_t left = move_converge_next_bytes(r->sent, r->n);
 
 	return (left ? left - r->memory_sent - r->data_sent : 0) + r->memory_left;
 }
@@ -76,7 +76,8 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 		sent.bytes += r->sent[i];
 	if (*r->here || *r->there)
 		snprintf(error, sizeof(error), "%s%s%s%s%s", r->here, *r->here && *r->there ? "; " : "",
-			 *r->there ? move_source_target(r->source) : "", *r->there ? ": " : "", r->there);
+			 *r->there ? move_source_target_name(r->source) : "", *r->there ? ": " : "",
+			 r->there);
 	r->done(r->source, &sent, *error ? error : NULL);
 	free(r);
 }
@@ -102,7 +103,8 @@ static const struct kddm_object *record_of(const struct move_rounds *r, struct m
 	const struct move_source *s = r->source;
 	const struct kddm_object *obj;
 
-	return objects_move(&s->netd->sets, s->app, m, &obj) && m->id == s->id && m->step == MOVE_PREPARED
+	return objects_read_move(&s->netd->sets, s->app, m, &obj) && m->id == s->id &&
+			       m->step == MOVE_PREPARED
 		       ? obj
 		       : NULL;
 }
@@ -258,8 +260,8 @@ static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
 		snprintf(reason, sizeof(reason),
 			 "pre-copy did not converge, and the application could not be throttled: %.200s",
 			 answer_why(status, error));
-		move_refuse(json_object_get(s->checked, "notes"), "",
-			    field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
+		move_add_refusal(json_object_get(s->checked, "notes"), "",
+				 field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
 		rounds_next(r);
 		return;
 	}
@@ -291,7 +293,7 @@ static bool throttle(struct move_rounds *r)
 static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
-	const enum enough e = move_converge(
+	const enum enough e = move_check_convergence(
 		r->archives || s->memory_stream || s->data.used ? UINT64_MAX : r->memory, r->sent, r->n);
 	struct move_value m;
 

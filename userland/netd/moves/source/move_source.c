@@ -37,7 +37,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	s->stream = s->queued = -1;
 	s->pending = 1;
 	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
-	if (objects_app(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
+	if (objects_read_app(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
 		s->since_ms = v.since_ms;
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->next = n->moves->sources;
@@ -68,16 +68,16 @@ void move_source_unref(struct move_source *s)
 	json_decref(s->dumped);
 	json_decref(s->resumed);
 	free(s);
-	move_source_orphan(n, app);
+	move_source_abort_orphan(n, app);
 }
 
 void move_source_set_state(struct move_source *s, enum source_state state)
 {
-	assert(source_transition_valid(s->state, state));
+	assert(source_transition_is_valid(s->state, state));
 	s->state = state;
 }
 
-bool move_source_over(const struct move_source *s)
+bool move_source_is_over(const struct move_source *s)
 {
 	return s->state > SOURCE_MOVES;
 }
@@ -85,9 +85,9 @@ bool move_source_over(const struct move_source *s)
 void move_source_end(struct move_source *s, json_t *answer)
 {
 	freeze_watch_end(&s->pause);
-	pace_lift(s->bulk.pace);
+	pace_remove_limit(s->bulk.pace);
 	if (s->call && s->how != MOVE_DRY_RUN)
-		losses_end(s->app, answer);
+		packet_losses_end(s->app, answer);
 	if (s->call)
 		peer_call_answer(s->call, answer);
 	else
@@ -103,27 +103,27 @@ struct supervisor *move_source_supervisor(struct move_source *s)
 	return supervisors_find(apps_supervisors(s->netd->apps), s->app);
 }
 
-const char *move_source_target(const struct move_source *s)
+const char *move_source_target_name(const struct move_source *s)
 {
-	return member_name(s->netd->member, s->dst);
+	return member_node_name(s->netd->member, s->dst);
 }
 
 bool move_source_has_name(struct move_source *s)
 {
 	struct app_value v;
 
-	return objects_app(&s->netd->sets, s->app, &v, NULL) && v.node == member_self(s->netd->member) &&
-	       v.since_ms == s->since_ms;
+	return objects_read_app(&s->netd->sets, s->app, &v, NULL) &&
+	       v.node == member_own_number(s->netd->member) && v.since_ms == s->since_ms;
 }
 
-uint64_t move_source_reads(struct move_source *s)
+uint64_t move_source_reread_bytes(struct move_source *s)
 {
 	return supervisor_status(move_source_supervisor(s))->data && !s->data.used
 		       ? s->sent.bytes * DISK_SLOWER
 		       : 0;
 }
 
-json_t *move_source_images(struct move_source *s, const char *op)
+json_t *move_source_image_request(struct move_source *s, const char *op)
 {
 	json_t *request = move_image_request(op, s->app);
 
@@ -135,12 +135,12 @@ json_t *move_source_images(struct move_source *s, const char *op)
 	json_object_set_new(request, "alone", json_boolean(s->alone));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
 	json_object_set_new(request, "pending", json_boolean(s->localhost.pending));
-	json_object_set_new(request, "to", json_string(move_source_target(s)));
+	json_object_set_new(request, "to", json_string(move_source_target_name(s)));
 	json_object_set_new(request, "rounds", json_integer(s->sent.image_rounds));
 	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
 	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
-	json_object_set_new(request, "external", move_program_external(s->program));
+	json_object_set_new(request, "external", move_program_list_external(s->program));
 	return request;
 }
 
@@ -152,7 +152,8 @@ json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahe
 			 json_object_get(s->checked, "executed"));
 }
 
-void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
+void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
+				supervisor_done_fn *done)
 {
 	struct supervisor *k = move_source_supervisor(s);
 

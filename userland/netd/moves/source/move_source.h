@@ -100,7 +100,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 void move_source_unref(struct move_source *s);
 void move_source_set_state(struct move_source *s, enum source_state state);
 /* True if no further step may start. */
-bool move_source_over(const struct move_source *s);
+bool move_source_is_over(const struct move_source *s);
 /* Finish the migration and send `answer` (stolen) to the requester. Pending calls complete on their own. */
 void move_source_end(struct move_source *s, json_t *answer);
 
@@ -111,20 +111,21 @@ void move_source_end(struct move_source *s, json_t *answer);
 bool move_source_has_name(struct move_source *s);
 struct supervisor *move_source_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
-const char *move_source_target(const struct move_source *s);
+const char *move_source_target_name(const struct move_source *s);
 /*
  * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. A dump that
  * archives the --data directories rereads their large files without reporting progress.
  */
-uint64_t move_source_reads(struct move_source *s);
+uint64_t move_source_reread_bytes(struct move_source *s);
 
 /* Build the supervisor request "ready" or "dump". Both take the same arguments. */
-json_t *move_source_images(struct move_source *s, const char *op);
+json_t *move_source_image_request(struct move_source *s, const char *op);
 /* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. See peer.h for `ahead`. */
 json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead);
 
 /* These take a reference, which the callback must drop. */
-void move_source_ask(struct move_source *s, json_t *request, unsigned int ms, supervisor_done_fn *done);
+void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
+				supervisor_done_fn *done);
 void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
 
 /* ---- move_steps.c (apps/steps.h defines a step) ---- */
@@ -146,15 +147,15 @@ void move_steps_run(struct move_source *s);
 /* Migration-specific step requests, used like those in apps/steps.h. */
 
 /* Open a stream to the target and store it in s->stream. */
-bool move_steps_stream(struct move_source *s, const char *name, json_t *hello);
+bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello);
 /* Run pre-copy with move_rounds_run() and store the result in s->sent. */
-bool move_steps_rounds(struct move_source *s, uint64_t memory, bool archives);
+bool move_steps_run_rounds(struct move_source *s, uint64_t memory, bool archives);
 
 /* ---- move_outcome.c */
 
 /* Roll back the migration, through an abort of the record if there is one, and report s->why. */
-void move_source_undo(struct move_source *s);
-/* Like move_source_undo(), but first sets the reason if there is none yet. */
+void move_source_roll_back(struct move_source *s);
+/* Like move_source_roll_back(), but first sets the reason if there is none yet. */
 __attribute__((format(printf, 2, 3))) void move_source_fail(struct move_source *s, const char *fmt, ...);
 /*
  * Query the target for the outcome of its restore. Call when the images have been, or are about to be,
@@ -162,7 +163,7 @@ __attribute__((format(printf, 2, 3))) void move_source_fail(struct move_source *
  */
 void move_source_ask_target(struct move_source *s);
 /* Abort a record whose source is this node but that no longer has a migration object. */
-void move_source_orphan(struct netd *n, const char *app);
+void move_source_abort_orphan(struct netd *n, const char *app);
 
 /* ---- move_retry.c ---- */
 
@@ -172,15 +173,15 @@ void move_source_orphan(struct netd *n, const char *app);
  */
 bool move_retry_schedule(struct netd *n, const char *app, struct move_order order, struct peer_call *call);
 /* Like move_retry_schedule(), if s->again allows a retry. */
-bool move_source_again(struct move_source *s);
-/* Like move_source_again(), if all of s->refusals may be momentary. */
-void move_retry_refused(struct move_source *s);
+bool move_source_retry(struct move_source *s);
+/* Like move_source_retry(), if all of s->refusals may be momentary. */
+void move_retry_on_refusal(struct move_source *s);
 /* Extends the time for retries, because the target is still loading its data path. */
-void move_retry_target_loading(struct move_source *s);
+void move_retry_on_target_loading(struct move_source *s);
 /* True if the remedy of a refusal or an error is to try again. */
 bool move_retry_is_momentary(json_t *refusal);
 /* A `failed` callback that sets s->again from the code of the supervisor's error. */
-enum step_failure move_retry_supervisor_failed(void *arg, int status, json_t *error);
+enum step_failure move_retry_on_supervisor_failure(void *arg, int status, json_t *error);
 /* Cancel a scheduled retry. Returns false if there is none. */
 bool move_retry_cancel(const char *app);
 

@@ -14,7 +14,7 @@ static bool agree_on_fastpath(void *arg)
 
 	if (s->avoids_library)
 		json_object_del(s->checked, "fastpath");
-	return move_fastpath_agree(&s->steps, s->checked, s->dst);
+	return move_fastpath_negotiate(&s->steps, s->checked, s->dst);
 }
 
 static const struct step source_fastpath = {.begin = agree_on_fastpath};
@@ -66,9 +66,9 @@ static bool migration_is_over(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (!move_source_over(s))
+	if (!move_source_is_over(s))
 		return false;
-	move_source_undo(s);
+	move_source_roll_back(s);
 	return true;
 }
 
@@ -76,7 +76,7 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 {
 	struct move_source *s = arg;
 
-	move_source_fail(s, "%s: %s", what ?: move_source_target(s), answer_why(status, error));
+	move_source_fail(s, "%s: %s", what ?: move_source_target_name(s), answer_why(status, error));
 }
 
 static void release(void *arg)
@@ -105,12 +105,12 @@ static void stream_opened(void *arg, int status, int fd)
 	struct move_source *s = arg;
 	_close_ int stream = fd;
 
-	if (status == 0 && !move_source_over(s))
+	if (status == 0 && !move_source_is_over(s))
 		s->stream = take_fd(stream);
-	steps_answer(&s->steps, status, NULL, NULL);
+	steps_resume_with_answer(&s->steps, status, NULL, NULL);
 }
 
-bool move_steps_stream(struct move_source *s, const char *name, json_t *hello)
+bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello)
 {
 	move_bulk_open(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
 	json_decref(hello);
@@ -123,11 +123,11 @@ static void rounds_done(void *arg, const struct move_sent *sent, const char *err
 	json_t *why = error ? answer_error(NULL, "%s", error) : NULL;
 
 	s->sent = *sent;
-	steps_answer(&s->steps, 0, NULL, why);
+	steps_resume_with_answer(&s->steps, 0, NULL, why);
 	json_decref(why);
 }
 
-bool move_steps_rounds(struct move_source *s, uint64_t memory, bool archives)
+bool move_steps_run_rounds(struct move_source *s, uint64_t memory, bool archives)
 {
 	move_rounds_run(s, memory, archives, rounds_done);
 	return true;

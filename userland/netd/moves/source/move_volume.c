@@ -9,22 +9,23 @@
 
 static const struct volume_value *volume_of_source(struct move_source *s)
 {
-	return volume_of(volume_of_app(&s->netd->sets, s->app));
+	return volume_value_of(volume_of_app(&s->netd->sets, s->app));
 }
 
 static void refuse(struct move_source *s, const char *why)
 {
 	char reason[512];
 
-	snprintf(reason, sizeof(reason), "%s cannot hold a copy of the volume: %s", move_source_target(s),
-		 why);
-	move_refuse(s->refusals, volumes_place(s->netd, s->app) ?: "",
-		    "choose another node; `netctl volumes` shows the copies", reason);
+	snprintf(reason, sizeof(reason), "%s cannot hold a copy of the volume: %s",
+		 move_source_target_name(s), why);
+	move_add_refusal(s->refusals, volumes_mount_point_of_app(s->netd, s->app) ?: "",
+			 "choose another node; `netctl volumes` shows the copies", reason);
 }
 
 static void note(struct move_source *s, const char *text, const char *remedy)
 {
-	move_refuse(json_object_get(s->checked, "notes"), volumes_place(s->netd, s->app) ?: "", remedy, text);
+	move_add_refusal(json_object_get(s->checked, "notes"),
+			 volumes_mount_point_of_app(s->netd, s->app) ?: "", remedy, text);
 }
 
 static bool check_target(void *arg)
@@ -35,9 +36,10 @@ static bool check_target(void *arg)
 	if (!v)
 		return false;
 	if (v->mirror.node != s->dst)
-		return steps_peer(&s->steps, s->dst, VOLUME_PROBE_OP,
-				  volumes_probe_request(volumes_name(s->netd, s->app) ?: "", v, "", ""),
-				  VOLUME_PROBE_MS);
+		return steps_call_peer(&s->steps, s->dst, VOLUME_PROBE_OP,
+				       volumes_probe_request(volumes_name_of_app(s->netd, s->app) ?: "", v,
+							     "", ""),
+				       VOLUME_PROBE_MS);
 	if (v->mirror.report.failed || *v->owner.report.error)
 		refuse(s, v->mirror.report.failed ? v->mirror.report.error : v->owner.report.error);
 	else if (v->phase != VOLUME_MIRRORED && s->how == MOVE_DRY_RUN)
@@ -57,7 +59,8 @@ static void note_replacement(struct move_source *s, const struct volume_value *v
 	char text[192];
 
 	snprintf(text, sizeof(text), "a new copy of the volume on %s replaces the copy on %s",
-		 move_source_target(s), member_name(s->netd->member, v->mirror.node ?: v->owner.node));
+		 move_source_target_name(s),
+		 member_node_name(s->netd->member, v->mirror.node ?: v->owner.node));
 	note(s, text, "`netctl volumes` shows the copies");
 }
 
@@ -76,7 +79,8 @@ static bool on_room(void *arg, json_t *answer)
 	print_bytes((double)v->bytes, size, sizeof(size));
 	snprintf(text, sizeof(text),
 		 "%s would first get a copy of the volume: up to %s, or %llu s at 100 MB/s%s",
-		 move_source_target(s), size, (unsigned long long)v->bytes / VOLUME_ASSUMED_BYTES_PER_S + 1,
+		 move_source_target_name(s), size,
+		 (unsigned long long)v->bytes / VOLUME_ASSUMED_BYTES_PER_S + 1,
 		 v->mirror.node ? "; that copy replaces the mirror, so only one copy is current meanwhile"
 				: "");
 	note(s, text,
@@ -89,14 +93,14 @@ const struct step source_volume_check = {.begin = check_target, .done = on_room,
 
 static void on_mirrored(void *arg, json_t *error)
 {
-	steps_answer(&((struct move_source *)arg)->steps, 0, NULL, error);
+	steps_resume_with_answer(&((struct move_source *)arg)->steps, 0, NULL, error);
 }
 
 static bool await_mirror(void *arg)
 {
 	struct move_source *s = arg;
 
-	return volumes_await(s->netd, s->app, VOLUME_TO_LEAVE, on_mirrored, s);
+	return volumes_await_ready(s->netd, s->app, VOLUME_TO_LEAVE, on_mirrored, s);
 }
 
 const struct step source_volume = {.begin = await_mirror, .what = "cannot copy the volume"};

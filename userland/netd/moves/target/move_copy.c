@@ -104,20 +104,21 @@ static void poll_returned(void *arg)
 	struct netd *n = t->netd;
 	struct app_value v;
 	struct move_value m;
-	bool stands = n->moves && objects_move(&n->sets, t->app, &m, NULL) && m.id == t->id;
+	bool stands = n->moves && objects_read_move(&n->sets, t->app, &m, NULL) && m.id == t->id;
 
-	if (stands && (m.step != MOVE_FLIPPED || member_alive(n->member, t->src))) {
-		later_call(n->loop, RETURN_STEP_MS, poll_returned, t);
+	if (stands && (m.step != MOVE_FLIPPED || member_node_is_alive(n->member, t->src))) {
+		deferred_call_schedule(n->loop, RETURN_STEP_MS, poll_returned, t);
 		return;
 	}
 	if (!n->moves)
 		return; /* netd is shutting down */
 	if (stands)
 		move_record_remove(n, t->app);
-	if (objects_app(&n->sets, t->app, &v, NULL) && v.node == member_self(n->member) &&
+	if (objects_read_app(&n->sets, t->app, &v, NULL) && v.node == member_own_number(n->member) &&
 	    v.since_ms == t->since_ms) {
-		apps_release(n, t->app);
-		apps_lost(n, t->app, t->src); /* notify the original supervisor if it is on this node */
+		apps_release_name(n, t->app);
+		apps_report_app_lost(n, t->app,
+				     t->src); /* notify the original supervisor if it is on this node */
 	}
 	move_target_end(t, NULL);
 	move_target_unref(t);
@@ -140,15 +141,15 @@ static bool return_to_source(struct move_target *t)
 	struct app_value v = {};
 	struct move_value m;
 
-	if (t->state != TARGET_UNDOES || !member_alive(t->netd->member, t->src) ||
-	    !objects_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED)
+	if (t->state != TARGET_UNDOES || !member_node_is_alive(t->netd->member, t->src) ||
+	    !objects_read_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED)
 		return false;
-	objects_app(&t->netd->sets, t->app, &v, NULL);
+	objects_read_app(&t->netd->sets, t->app, &v, NULL);
 	t->since_ms = v.since_ms;
 	move_target_set_state(t, TARGET_RETURNED);
 	if (t->restore) /* otherwise the source will ask again */
 		move_target_answer(t, returned_answer(t));
-	later_call(t->netd->loop, RETURN_STEP_MS, poll_returned, t);
+	deferred_call_schedule(t->netd->loop, RETURN_STEP_MS, poll_returned, t);
 	return true;
 }
 
@@ -158,12 +159,12 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status == -ETIMEDOUT) /* the supervisor is hung too */
 		app_cgroup_kill(t->app);
-	datapath_sweep(t->netd->datapath, t->app);
+	datapath_destroy_leftover_connections(t->netd->datapath, t->app);
 	if (return_to_source(t))
 		return;
 	if (t->step == MOVE_FLIPPED) { /* this was the last copy, so the application is lost */
 		move_record_remove(t->netd, t->app);
-		apps_release(t->netd, t->app);
+		apps_release_name(t->netd, t->app);
 	}
 	move_target_end(t, answer_error(NULL, "%s", t->why));
 	move_target_unref(t);
@@ -174,7 +175,7 @@ void move_copy_discard(struct move_target *t)
 	if (!target_is_active(t->state))
 		return;
 	move_target_set_state(t, target_abandon_state(t->state));
-	move_target_ask(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
+	move_target_ask_supervisor(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
 }
 
 void move_copy_fail(struct move_target *t, const char *fmt, ...)
@@ -187,7 +188,7 @@ void move_copy_fail(struct move_target *t, const char *fmt, ...)
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
 	withdraw_token(t);
-	log_err("migration of %s from %s: %s", t->app, member_name(t->netd->member, t->src), t->why);
+	log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src), t->why);
 	move_copy_discard(t);
 }
 
@@ -198,7 +199,7 @@ static void copy_publish_pid(struct move_target *t)
 	struct netd *n = t->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
-	if (b && move_app_state(b, n, t->app, member_self(n->member), APP_RUNNING, t->pid) == 0)
+	if (b && move_app_state(b, n, t->app, member_own_number(n->member), APP_RUNNING, t->pid) == 0)
 		kddm_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
@@ -211,11 +212,11 @@ static void on_copy_running(struct move_target *t)
 	json_t *answer;
 
 	log_notice("%s was migrated from %s and is running on this node", t->app,
-		   member_name(n->member, t->src));
+		   member_node_name(n->member, t->src));
 	datapath_hold_stats(n->datapath, t->app, &stats);
 	copy_publish_pid(t);
-	move_stdio_inherited(n, t->app);
-	if (!member_alive(n->member, t->src))
+	move_stdio_redirect_here(n, t->app);
+	if (!member_node_is_alive(n->member, t->src))
 		move_record_remove(n, t->app);
 	if (stats.dropped > stats.duplicates)
 		loss_report(t->app,
@@ -226,7 +227,7 @@ static void on_copy_running(struct move_target *t)
 			   (json_int_t)stats.duplicates, "held_dropped",
 			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
 	json_object_update_missing(answer, t->received);
-	move_target_end(t, losses_end(t->app, answer));
+	move_target_end(t, packet_losses_end(t->app, answer));
 }
 
 static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
@@ -235,7 +236,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	bool failed = status < 0 || error;
 
 	/*
-	 * Ignore a late reply. Either the copy never ran (move_target_unrestored()) or it is already
+	 * Ignore a late reply. Either the copy never ran (move_target_on_restored_copy_died()) or it is already
 	 * running (on_resume_timeout()).
 	 */
 	if (t->state != TARGET_HAS_TOKEN && t->state != TARGET_MAY_RUN) {
@@ -262,7 +263,8 @@ static void on_resume_timeout(void *arg, const char *why)
 	struct move_target *t = arg;
 	struct supervisor *k = move_target_supervisor(t);
 
-	if (target_is_active(t->state) && member_alive(t->netd->member, t->src) && withdraw_token(t)) {
+	if (target_is_active(t->state) && member_node_is_alive(t->netd->member, t->src) &&
+	    withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
 		loss_report(t->app, "check the supervisor with `netctl apps`",
@@ -304,38 +306,37 @@ void move_copy_run(struct move_target *t)
 	const char *data_node;
 	json_t *request;
 
-	if (target_does(t->state, t->step) != TARGET_RUNS)
+	if (target_decide_action(t->state, t->step) != TARGET_RUNS)
 		return;
 	/* The source has failed. Its failure handed over the application before the directories were on disk. */
 	if (data_is_expected(n, t->app)) {
 		t->pending++;
-		data_arrive(n, t->app, false, on_data_arrived, t);
+		data_record_arrival(n, t->app, false, on_data_arrived, t);
 		return;
 	}
-	if (volumes_await(n, t->app, VOLUME_TO_RESUME, on_volume_owned, t)) { /* for the same reason */
+	if (volumes_await_ready(n, t->app, VOLUME_TO_RESUME, on_volume_owned, t)) { /* for the same reason */
 		t->pending++;
 		return;
 	}
 	/* A restarted netd has rolled the directories back before the supervisor reconnected. */
-	data_node = data_node_of(n, t->app, supervisor_hello(move_target_supervisor(t)));
-	if (data_node && strcmp(data_node, member_self_name(n->member)) != 0) {
+	data_node = data_find_current_node(n, t->app, supervisor_hello(move_target_supervisor(t)));
+	if (data_node && strcmp(data_node, member_own_name(n->member)) != 0) {
 		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
 		return;
 	}
 	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
 	t->pause = freeze_watch_begin(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
-	freeze_watch_until(t->pause, 0, "the restored application resumes on %s",
-			   member_self_name(n->member));
-	move_images_queued(n->datapath, t->app, NULL, 0);
-	request = json_pack("{ss ss}", "op", "resume", "node", member_self_name(n->member));
+	freeze_watch_until(t->pause, 0, "the restored application resumes on %s", member_own_name(n->member));
+	move_images_reinject_queues(n->datapath, t->app, NULL, 0);
+	request = json_pack("{ss ss}", "op", "resume", "node", member_own_name(n->member));
 	if (t->state == TARGET_HAS_TOKEN)
 		json_object_set_new(request, "permit", json_string(token_of(t).path));
-	move_target_ask(t, request, -1, MOVE_ROUND_MS, copy_resumed);
+	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
 /* ---- events from the supervisor and requests from the source ---- */
 
-void move_target_unrestored(struct netd *n, const char *app, const char *why)
+void move_target_on_restored_copy_died(struct netd *n, const char *app, const char *why)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -350,7 +351,7 @@ void move_target_unrestored(struct netd *n, const char *app, const char *why)
 	move_copy_fail(t, "the restored copy failed before it ran: %s", why);
 }
 
-void move_target_exited(struct netd *n, const char *app)
+void move_target_on_app_exited(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -358,7 +359,7 @@ void move_target_exited(struct netd *n, const char *app)
 		move_copy_fail(t, "the restored copy exited before it ran");
 }
 
-void move_target_supervisor_gone(struct netd *n, const char *app)
+void move_target_on_supervisor_gone(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -376,19 +377,20 @@ static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 	json_t *answer = answer_error(NULL, "this node has no such migration");
 	struct move_value m;
 
-	if (apps_settled(n) &&
-	    (!objects_move(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
+	if (apps_are_settled(n) &&
+	    (!objects_read_move(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
 		return answer;
-	if (apps_settled(n) && supervisor_state(k) == SUPERVISOR_RUNNING) {
+	if (apps_are_settled(n) && supervisor_state(k) == SUPERVISOR_RUNNING) {
 		json_decref(answer);
 		return json_object();
 	}
-	if (!apps_settled(n) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
+	if (!apps_are_settled(n) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
 		json_object_set_new(answer, "later", json_true());
 	return answer;
 }
 
-void move_copy_asked(struct netd *n, const char *app, uint64_t id, uint32_t from, struct peer_call *call)
+void move_copy_answer_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
+			      struct peer_call *call)
 {
 	struct move_target *t = move_target_find(n, app);
 

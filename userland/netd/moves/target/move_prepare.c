@@ -31,21 +31,22 @@
 #define READY_STEPS  600
 #define EXITED_STEPS 100 /* an exited application's last output may have to be read first */
 
-bool move_target_supervisor_ready(struct netd *n, const char *app)
+bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
 
 	if (t && t->prepare)
-		move_target_answer(t, json_pack("{sb sb}", "queues", datapath_pending_conns(n->datapath),
-						"alone", can->alone));
+		move_target_answer(t, json_pack("{sb sb}", "queues",
+						datapath_supports_pending_conns(n->datapath), "alone",
+						can->alone));
 	return t;
 }
 
 /* An application without ports may open one at any time, and the socket must pass the data path's hooks. */
 static bool datapath_is_ready(struct datapath *dp, const char *app)
 {
-	return (datapath_bpf(dp) || !datapath_exposing(dp)) && datapath_serves(dp, app);
+	return (datapath_get_bpf(dp) || !datapath_is_exposing(dp)) && datapath_is_serving(dp, app);
 }
 
 /* The source keeps retrying while the answer has "loading". */
@@ -53,7 +54,7 @@ static json_t *refuse_not_ready(const struct datapath *dp)
 {
 	json_t *answer = answer_error("try again in a moment", "the VIP is not configured on the node yet");
 
-	json_object_set_new(answer, "loading", json_boolean(datapath_load_pending(dp)));
+	json_object_set_new(answer, "loading", json_boolean(datapath_load_is_pending(dp)));
 	return answer;
 }
 
@@ -62,20 +63,20 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
 	struct app_value v;
 
-	if (member_drained(n->member, member_self(n->member)))
+	if (member_node_is_drained(n->member, member_own_number(n->member)))
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
 	if (move_target_find(n, app))
 		return answer_error("try again in a moment",
 				    "an earlier migration is still being cleaned up");
-	if (k && (supervisor_state(k) != SUPERVISOR_MOVED || !apps_started_here(n, app, &v)))
+	if (k && (supervisor_state(k) != SUPERVISOR_MOVED || !apps_is_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
 				    "a supervisor with this name already exists on the node, in state %s",
 				    supervisor_state_name(supervisor_state(k)));
-	if (datapath_error(n->datapath))
+	if (datapath_last_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
-				    datapath_error(n->datapath));
-	if (links_cut_off(n->datapath, member_self(n->member)) & links_used_by(n->datapath, app))
+				    datapath_last_error(n->datapath));
+	if (links_cut_off_vips(n->datapath, member_own_number(n->member)) & links_used_by(n->datapath, app))
 		return answer_error("choose another node, or repair the link; see `netctl status`",
 				    "the VIP's interface has no link on the node");
 	if (!datapath_is_ready(n->datapath, app))
@@ -100,7 +101,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
 	peer_call_answer(check->call,
 			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals", refusals,
-				   "notes", notes, "conns", move_conns_reads(check->netd), "groups",
+				   "notes", notes, "conns", move_conns_readable_format(check->netd), "groups",
 				   check->groups, "streams", check->streams, "program", program, "online",
 				   online, "speed", move_estimate_speed(check->netd), "images", true,
 				   "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true,
@@ -119,8 +120,8 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	move_omit_init(json_object_get(request, "files"));
-	service_omit_relayed(n, request);
+	move_omit_init_from_files(json_object_get(request, "files"));
+	loopback_omit_relayed_services(n, request);
 	*check = (struct prepare_check){n,
 					call,
 					move_groups_joins(n, app),
@@ -128,17 +129,18 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 					!home || field_true(supervisor_hello(home), "unix_peers"),
 					!home || field_true(supervisor_hello(home), "memory_stream"),
 					!home || field_true(supervisor_hello(home), "data_stream"),
-					move_workers_ability(home)};
-	move_check(n,
-		   &(struct move_needs){.cpu = json_object_get(request, "cpu"),
-					.files = json_object_get(request, "files"),
-					.desc = json_object_get(request, "desc"),
-					.source = member_name(n->member, from),
-					/* An older supervisor can open files only by their original paths. */
-					.program = home && !supervisor_status(home)->program
-							   ? NULL
-							   : json_object_get(request, "program")},
-		   prepare_checked, check);
+					move_workers_describe_support(home)};
+	move_check_on_target(
+		n,
+		&(struct move_needs){.cpu = json_object_get(request, "cpu"),
+				     .files = json_object_get(request, "files"),
+				     .desc = json_object_get(request, "desc"),
+				     .source = member_node_name(n->member, from),
+				     /* An older supervisor can open files only by their original paths. */
+				     .program = home && !supervisor_status(home)->program
+							? NULL
+							: json_object_get(request, "program")},
+		prepare_checked, check);
 }
 
 static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
@@ -179,7 +181,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	 */
 	datapath_hold_defer(n->datapath, app);
 	if (move_target_supervisor(t)) { /* the application returns to the supervisor that started it */
-		move_target_supervisor_ready(n, app);
+		move_target_on_supervisor_ready(n, app);
 		return;
 	}
 	err = supervisors_spawn(apps_supervisors(n->apps), desc);
@@ -211,8 +213,8 @@ static bool must_wait(struct prepare_later *l)
 	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || ephemeral_ports_pending(dp) ||
-		    (datapath_exposing(dp) && !datapath_is_ready(dp, app))))
+	if (app && (move_target_find(l->netd, app) || ephemeral_ports_are_pending(dp) ||
+		    (datapath_is_exposing(dp) && !datapath_is_ready(dp, app))))
 		return l->ready++ < READY_STEPS;
 	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;
@@ -224,11 +226,11 @@ static bool request_is_obsolete(struct prepare_later *l)
 	const char *app = field_string(l->request, "app");
 	json_int_t id = field_int(l->request, "id");
 	struct move_value m;
-	bool there = app && objects_move(&l->netd->sets, app, &m, NULL) && m.id == (uint64_t)id &&
+	bool there = app && objects_read_move(&l->netd->sets, app, &m, NULL) && m.id == (uint64_t)id &&
 		     m.step == MOVE_PREPARED;
 
 	l->recorded |= there;
-	return (l->recorded && !there) || !member_alive(l->netd->member, l->from);
+	return (l->recorded && !there) || !member_node_is_alive(l->netd->member, l->from);
 }
 
 static void later_step(void *arg)
@@ -238,7 +240,7 @@ static void later_step(void *arg)
 	bool over = n->apps && request_is_obsolete(l);
 
 	if (n->apps && !over && must_wait(l)) {
-		later_call(n->loop, LATER_STEP_MS, later_step, l);
+		deferred_call_schedule(n->loop, LATER_STEP_MS, later_step, l);
 		return;
 	}
 	if (over)
@@ -261,10 +263,10 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 	}
 	*l = now;
 	json_incref(request);
-	later_call(n->loop, LATER_STEP_MS, later_step, l);
+	deferred_call_schedule(n->loop, LATER_STEP_MS, later_step, l);
 }
 
 int move_prepare_start(struct netd *n)
 {
-	return peer_handle(n->peers, "move-prepare", peer_prepare, n);
+	return peer_register_handler(n->peers, "move-prepare", peer_prepare, n);
 }

@@ -51,13 +51,13 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	snprintf(t->app, sizeof(t->app), "%s", app);
 	t->next = n->moves->targets;
 	n->moves->targets = t;
-	losses_begin(app);
+	packet_losses_begin(app);
 	return t;
 }
 
 void move_target_set_state(struct move_target *t, enum target_state state)
 {
-	assert(target_transition_valid(t->state, state));
+	assert(target_transition_is_valid(t->state, state));
 	t->state = state;
 }
 
@@ -80,8 +80,8 @@ struct supervisor *move_target_supervisor(struct move_target *t)
 	return supervisors_find(apps_supervisors(t->netd->apps), t->app);
 }
 
-void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms,
-		     supervisor_done_fn *done)
+void move_target_ask_supervisor(struct move_target *t, json_t *request, int fd, unsigned int ms,
+				supervisor_done_fn *done)
 {
 	struct supervisor *k = move_target_supervisor(t);
 
@@ -111,7 +111,7 @@ void move_target_end(struct move_target *t, json_t *answer)
 {
 	freeze_watch_end(&t->pause);
 	move_copy_forget(t);
-	losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
+	packet_losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
 	move_target_answer(t, answer);
 	move_target_set_state(t, TARGET_ENDED);
 	datapath_hold_release(t->netd->datapath, t->app);
@@ -159,8 +159,8 @@ static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
 	struct move_target *t = target_of(arg, from, hello);
 
 	if (t && t->state == TARGET_AWAITS && !t->rounds)
-		move_target_ask(t, recv_request(t, "memory-recv", hello), stream, MOVE_BULK_MS,
-				target_memory_begun);
+		move_target_ask_supervisor(t, recv_request(t, "memory-recv", hello), stream, MOVE_BULK_MS,
+					   target_memory_begun);
 }
 
 /* Accept an image stream, for either a pre-copy iteration or the final dump. */
@@ -177,7 +177,8 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 	recv = recv_request(t, "recv", hello);
 	json_object_set_new(recv, "rounds", json_integer(t->rounds));
 	json_object_set_new(recv, "more", json_boolean(round));
-	move_target_ask(t, recv, stream, MOVE_ROUND_MS, round ? target_round_received : target_received);
+	move_target_ask_supervisor(t, recv, stream, MOVE_ROUND_MS,
+				   round ? target_round_received : target_received);
 }
 
 static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
@@ -196,8 +197,8 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	struct move_target *t = target_of(arg, from, hello);
 
 	if (t && target_is_active(t->state))
-		move_target_ask(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
-				target_data_begun);
+		move_target_ask_supervisor(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
+					   target_data_begun);
 }
 
 static void target_round_received(void *arg, int status, json_t *ok, json_t *error)
@@ -239,7 +240,7 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
 }
 
-void move_target_restorer(struct netd *n, const char *app)
+void move_target_on_criu_waiting(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 	struct peer_call *call = t ? t->await : NULL;
@@ -260,7 +261,8 @@ static enum move_step target_record_step(const struct move_target *t)
 {
 	struct move_value m;
 
-	return t->netd->moves && objects_move(&t->netd->sets, t->app, &m, NULL) && m.id == t->id ? m.step : 0;
+	return t->netd->moves && objects_read_move(&t->netd->sets, t->app, &m, NULL) && m.id == t->id ? m.step
+												      : 0;
 }
 
 /*
@@ -331,7 +333,7 @@ static void target_ask_restore(struct move_target *t)
 	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(t->netd, t->app)));
 	move_copy_create_token(t);
 	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
-	move_target_ask(t, request, -1, MOVE_ROUND_MS, target_restored);
+	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, target_restored);
 }
 
 static void on_volume_split(void *arg, json_t *error)
@@ -347,7 +349,7 @@ static void on_volume_split(void *arg, json_t *error)
 
 static void target_restore(struct move_target *t)
 {
-	if (volumes_await(t->netd, t->app, VOLUME_TO_RESTORE, on_volume_split, t))
+	if (volumes_await_ready(t->netd, t->app, VOLUME_TO_RESTORE, on_volume_split, t))
 		t->pending++;
 	else
 		target_ask_restore(t);
@@ -368,7 +370,7 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	}
 	t->pid = (uint32_t)field_int(ok, "pid");
 	/* The cgroup is new even if the supervisor is not. */
-	apps_tell_source(t->netd, move_target_supervisor(t), true);
+	apps_apply_source_address(t->netd, move_target_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
 	move_copy_run(t); /* if the source has failed, this node already owns the application */
@@ -387,13 +389,13 @@ static int target_take_name(struct kddm_batch *b, struct move_target *t)
 	const struct kddm_object *obj;
 	struct app_value v;
 
-	if (!objects_app(&n->sets, t->app, &v, &obj) || v.node != t->src || v.state != APP_MOVING)
+	if (!objects_read_app(&n->sets, t->app, &v, &obj) || v.node != t->src || v.state != APP_MOVING)
 		return -ESRCH;
-	v.node = (uint16_t)member_self(n->member);
+	v.node = (uint16_t)member_own_number(n->member);
 	v.state = APP_RUNNING;
 	v.pid = t->pid;
 	v.moved_ms = datapath_unix_ms();
-	return kddm_grab(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v), obj->version, v.node);
+	return kddm_grab_object(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v), obj->version, v.node);
 }
 
 static int target_flip_fill(void *arg, struct kddm_batch *b)
@@ -401,11 +403,12 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 	struct move_target *t = arg;
 	struct netd *n = t->netd;
 
-	if (target_record_step(t) != MOVE_IMAGE_COMPLETE || target_does(t->state, t->step) != TARGET_FLIPS)
+	if (target_record_step(t) != MOVE_IMAGE_COMPLETE ||
+	    target_decide_action(t->state, t->step) != TARGET_FLIPS)
 		return KDDM_NO_CHANGE;
 	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
-	       move_ports_give(b, n, t->app, member_self(n->member)) ?:
-	       target_take_name(b, t) ?: data_switch_over(b, n, t->app, false) ?: volumes_switch_over(b, n, t->app);
+	       move_ports_transfer(b, n, t->app, member_own_number(n->member)) ?:
+	       target_take_name(b, t) ?: data_commit_switchover(b, n, t->app, false) ?: volumes_switch_over(b, n, t->app);
 }
 
 /* The next step is triggered by applying the record update, not by this callback. */
@@ -423,7 +426,7 @@ static void target_may_flip(struct move_target *t)
 {
 	static const struct kddm_write flip = {.fill = target_flip_fill, .done = target_flip_done};
 
-	if (target_does(t->state, t->step) != TARGET_FLIPS)
+	if (target_decide_action(t->state, t->step) != TARGET_FLIPS)
 		return;
 	t->pending++;
 	kddm_write_begin(t->netd->kddm, &flip, t);
@@ -431,11 +434,11 @@ static void target_may_flip(struct move_target *t)
 
 /* ---- record updates and requests from the source ---- */
 
-void move_target_record(struct netd *n, const char *app, const struct move_value *m)
+void move_target_on_record_changed(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_target *t = move_target_find(n, app);
 
-	if (!t && m->step == MOVE_FLIPPED && !member_alive(n->member, m->src))
+	if (!t && m->step == MOVE_FLIPPED && !member_node_is_alive(n->member, m->src))
 		/* the copy is running; the source failed before it removed the record */
 		move_record_remove(n, app);
 	if (!t || t->id != m->id)
@@ -450,11 +453,11 @@ void move_target_record(struct netd *n, const char *app, const struct move_value
 }
 
 /* The record can also be removed without an outcome, if the source fails before it has sent all images. */
-void move_target_removed(struct netd *n, const char *app, const struct move_value *m)
+void move_target_on_record_removed(struct netd *n, const char *app, const struct move_value *m)
 {
 	struct move_target *t = move_target_find(n, app);
 
-	if (!t && apps_settled(n) && m->step != MOVE_FLIPPED)
+	if (!t && apps_are_settled(n) && m->step != MOVE_FLIPPED)
 		datapath_hold_release(n->datapath, app); /* see moves_hold() */
 	if (!t || t->id != m->id || t->step == MOVE_FLIPPED)
 		return;
@@ -470,23 +473,24 @@ static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_
 	const char *app = field_string(request, "app");
 
 	if (t && target_is_active(t->state))
-		volumes_split(arg, t->app, t->id);
+		volumes_allow_mirror_split(arg, t->app, t->id);
 	if (app && strlen(app) < APP_NAME_MAX)
-		move_copy_asked(arg, app, (uint64_t)field_int(request, "id"), from, call);
+		move_copy_answer_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
 	else
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 }
 
 /* ---- recovery after a netd restart or a Raft snapshot ---- */
 
-void move_targets_unrecorded(struct netd *n)
+void move_finish_unrecorded_targets(struct netd *n)
 {
 	for (struct move_target *t = n->moves->targets, *next; t; t = next) {
 		struct move_value m, gone = {.id = t->id};
 
 		next = t->next;
-		if (t->state != TARGET_ENDED && !(objects_move(&n->sets, t->app, &m, NULL) && m.id == t->id))
-			move_target_removed(n, t->app, &gone);
+		if (t->state != TARGET_ENDED &&
+		    !(objects_read_move(&n->sets, t->app, &m, NULL) && m.id == t->id))
+			move_target_on_record_removed(n, t->app, &gone);
 	}
 }
 
@@ -498,13 +502,13 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 
 	if (move_target_find(n, app) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
 		return; /* already handled, or the supervisor's hello is still to arrive */
-	t = move_target_new(n, app, m->id, m->src, target_found(state, m->step));
+	t = move_target_new(n, app, m->id, m->src, target_state_after_restart(state, m->step));
 	if (!t)
 		return;
 	t->step = m->step;
 	t->pending++;
-	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_PAUSED) {
-		if (m->step == MOVE_FLIPPED && !member_alive(n->member, t->src))
+	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER) {
+		if (m->step == MOVE_FLIPPED && !member_node_is_alive(n->member, t->src))
 			move_record_remove(n, app);
 		move_target_end(t, NULL);
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
@@ -525,11 +529,11 @@ int move_target_start(struct netd *n)
 	if (!err)
 		err = peer_accept(n->peers, "move-data", peer_data, n);
 	if (!err)
-		err = peer_handle(n->peers, "move-round", peer_round, n);
+		err = peer_register_handler(n->peers, "move-round", peer_round, n);
 	if (!err)
-		err = peer_handle(n->peers, "move-await", peer_await, n);
+		err = peer_register_handler(n->peers, "move-await", peer_await, n);
 	if (!err)
-		err = peer_handle(n->peers, "move-restore", peer_restore, n);
+		err = peer_register_handler(n->peers, "move-restore", peer_restore, n);
 	if (!err)
 		err = peer_accept(n->peers, "move-image", peer_image, n);
 	if (!err)

@@ -45,8 +45,8 @@ void move_target_set_state(struct move_target *t, enum target_state state);
 void move_target_unref(struct move_target *t);
 struct supervisor *move_target_supervisor(struct move_target *t);
 /* Send a request to the supervisor. Takes a reference, which the callback must drop. */
-void move_target_ask(struct move_target *t, json_t *request, int fd, unsigned int ms,
-		     supervisor_done_fn *done);
+void move_target_ask_supervisor(struct move_target *t, json_t *request, int fd, unsigned int ms,
+				supervisor_done_fn *done);
 /* Send `answer` (stolen) in reply to the source's pending requests. */
 void move_target_answer(struct move_target *t, json_t *answer);
 void move_target_end(struct move_target *t, json_t *answer);
@@ -70,7 +70,8 @@ void move_copy_discard(struct move_target *t);
  */
 __attribute__((format(printf, 2, 3))) void move_copy_fail(struct move_target *t, const char *fmt, ...);
 /* Handle the source's query for the outcome of the restore. The query may be repeated. */
-void move_copy_asked(struct netd *n, const char *app, uint64_t id, uint32_t from, struct peer_call *call);
+void move_copy_answer_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
+			      struct peer_call *call);
 
 /* ---- move_prepare.c */
 

@@ -90,7 +90,7 @@ static bool is_command(void)
 
 static bool is_fenced(void)
 {
-	return cgroup_is_fenced(run.space.cgroup);
+	return cgroup_is_fenced(run.ns.cgroup);
 }
 
 static bool is_starting(void)
@@ -120,7 +120,7 @@ static void schedule_probe(void)
 /* ---- Running one probe ---- */
 
 /*
- * A space_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after
+ * A app_ns_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after
  * the process that forks this one was created.
  */
 static int probe_main(const char *blob, const int *fds, int n)
@@ -197,9 +197,10 @@ static void stop_probe(void)
 	forget_probe();
 	if (!pid)
 		return;
-	for (int i = 0; i < GONE_TRIES && !is_fenced() && space_kill(&run.space, pid, SIGTERM) == 0; i++)
+	for (int i = 0; i < GONE_TRIES && !is_fenced() && app_ns_kill_process(&run.ns, pid, SIGTERM) == 0;
+	     i++)
 		usleep(1000);
-	space_kill(&run.space, -pid, SIGKILL);
+	app_ns_kill_process(&run.ns, -pid, SIGKILL);
 }
 
 static void end_unhealthy(const char *why)
@@ -301,8 +302,8 @@ static pid_t spawn_probe(void)
 
 	if (record < 0 || pipe2(out, O_CLOEXEC) < 0)
 		return -1;
-	pid = space_run(&run.space, probe_main, NULL, (int[]){out[1], record}, 2,
-			SPACE_APART | (is_command() ? SPACE_BESIDE : 0));
+	pid = app_ns_run_function(&run.ns, probe_main, NULL, (int[]){out[1], record}, 2,
+				  APP_NS_APART | (is_command() ? APP_NS_BESIDE : 0));
 	close(out[1]);
 	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
 	health.output = (struct watch){.fd = out[0], .events = POLLIN, .fn = on_output};
@@ -399,7 +400,7 @@ int health_app_exited(int status)
 	if (health.verdict != VERDICT_ENDED || health.end_wanted)
 		return status;
 	/* An application that dies while it is frozen may continue on the target node. */
-	if (run.opts.detach && !run.opts.service && run.state != RUN_FROZEN)
+	if (run.opts.detach && !run.opts.service && run.state != RUN_DUMPED)
 		restart_request();
 	return RUN_EXIT << 8;
 }

@@ -15,7 +15,7 @@ images_begin
 # The keys of probe.sh that may differ, with the words under which the manual lists each difference.
 declare -A LISTED=([capabilities]=CAP_SYS_CHROOT [chroot]=CAP_SYS_CHROOT [setuid]='Setuid bits' [dev]=/dev/mqueue [runtime]=NETSSI_NOTICE)
 for words in "${LISTED[@]}"; do
-	assert grep -qF "$words" "$TEST_TOP/docs/how-to/run-an-image.md"
+	assert grep -qF "$words" "$TEST_TOP/docs/reference/images.md"
 done
 
 root=$SHARE/root

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The operator's policy, a program that replaces the planner's choices. docs/how-to/balance.md describes its interface. */
+/* The operator's policy, a program that replaces the planner's choices. docs/reference/placement.md describes its interface. */
 #ifndef SSI_PLACE_POLICY_H
 #define SSI_PLACE_POLICY_H
 

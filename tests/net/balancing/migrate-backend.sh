@@ -92,6 +92,7 @@ shares "n1:50 n3:50"
 step "the source node fails after the image is transferred, and the backend resumes on the target with its connections"
 wait_for "clients for both" 10 clients_say "n1 n2" who $VIP
 assert_eq "$(clients hold $VIP)" "n1 n2"
+on n1 netctl set memory criu # a memory stream would need the target's CRIU before the freeze
 gate_criu n2
 on n2 touch /run/shut
 wait_get n2 vips '[.[].nodes[] | select(.node == "n2") | .state] | unique[]' up 20

@@ -3,7 +3,7 @@
 # timeout: 600
 # Runs the commands of the guides for services, load balancing and data directories. tests/vm/guides.sh has those that need
 # a volume, or a server with its own user.
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 . "$TEST_TOP/tests/net/support/guides.sh"
 add_file /usr/local/bin/api 755 <<<$'#!/bin/sh\necho "token $TOKEN"; exec sleep 1d'
 add_file /root/api.env 600 <<<TOKEN=secret

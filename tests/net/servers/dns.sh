@@ -4,11 +4,11 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer dnsmasq-base
 cluster_up 3
-for node in n1 n2; do
-	on $node sh -c 'mkdir -p /etc/netssi; echo "list_vips = yes" >>/etc/netssi/netd.conf'
-	restart_netd $node
-done
 cluster_vip 3
+for node in n1 n2; do
+	on $node sh -c 'echo "list_vips = yes" >>/etc/netssi/netd.conf'
+done
+restart_netd n1
 cluster kill n2
 cluster start n2
 lists_vip() { on "$1" ip -o address | has "inet $VIP/"; }

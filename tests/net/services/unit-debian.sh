@@ -4,7 +4,7 @@
 # Starts Debian's servers under systemd, takes them over, and compares their processes. It then compares the result of a
 # reload, and checks a crash and a stop. At least 95 % of the units' sandbox settings must be kept.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 layer apache2 bind9 caddy haproxy lighttpd mariadb-server memcached mosquitto nats-server pdns-recursor php8.4-fpm postgresql \
 	prometheus-node-exporter unbound valkey-server varnish
 : "${UNITS:=apache2 caddy etcd haproxy lighttpd mariadb memcached mosquitto named nats-server nginx pdns-recursor php8.4-fpm

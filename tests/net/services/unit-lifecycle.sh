@@ -3,7 +3,7 @@
 # timeout: 900
 # Runs the same units under systemd and under netssi, and compares what a reload, a crash and a stop do to them.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 add_file /usr/local/bin/demo 755 <<'END'
 #!/usr/bin/python3 -S
 """A main process and a child, which log their signals. With "handover", a third process becomes the main process."""

@@ -5,7 +5,7 @@
 # Starts each unit of unit-settings.table under systemd and under netssi, and compares what the processes have. The result
 # must be the same after a migration and its rollback, a restart and a checkpoint, and in the forked workers.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 add_file /etc/demo.d/10.conf <<<"WORDS=one 'two three'"
 add_file /srv/a/b/file <<<secret
 add_file /usr/local/lib/demo.py <<'END'

@@ -5,7 +5,7 @@
 # Verifies that `service add --unit` finds the data and the configuration, leaves a working machine behind if it fails,
 # and keeps systemctl, dependent units and package scripts working.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 parts data failure machine
 add_file /usr/local/bin/demo 755 <<'END'
 #!/bin/bash

@@ -4,7 +4,7 @@
 # Verify `netctl service add --unit`, the journal and a plain reboot on nodes that run systemd. The programs run as root,
 # because the host may not allow others to migrate; tests/vm/services.sh has Debian's packages.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/systemd.sh"
+. "${TEST_TOP:?}/tests/net/support/units.sh"
 add_file /usr/local/bin/demo 755 <<'END'
 #!/bin/sh
 printf 'started with'; printf ' <%s>' "$@"; echo

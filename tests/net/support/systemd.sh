@@ -1,54 +1,16 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
-# Helpers for tests whose nodes run systemd. Call add_file before systemd_cluster.
-. "${TEST_TOP:?}/tests/net/lib.sh"
-tmpdir
-export NETD=0 INIT=/usr/local/libexec/systemd-init
-own_layer=$TEST_O/net/$TEST_NAME.layer
-rm -rf "$own_layer"
-
-# add_file PATH [MODE]: put standard input on every node.
-add_file() { install -D -m "${2:-644}" /dev/stdin "$own_layer$1"; }
-add_file $INIT 755 <"$TEST_TOP/tests/net/support/systemd-init"
-add_file /usr/local/bin/describe-process 755 <"$TEST_TOP/tests/net/support/describe_process.py"
 
 booted() { wait_for "$1 has booted" 20 on "$1" systemctl -q is-active netssi-drain 2>/dev/null; }
 
-systemd_cluster()
+# systemd_up N: like cluster_up, but the nodes run systemd, which starts netd.
+systemd_up()
 {
 	local i
-	export LAYER=$own_layer${LAYER:+:$LAYER}
+	export NETD=0 INIT=/usr/local/libexec/systemd-init LAYER=$TEST_O/net/$TEST_NAME.layer
+	install -D "$TEST_TOP/tests/net/support/systemd-init" "$LAYER$INIT"
 	cluster_up "$1"
-	nodes=()
 	for ((i = 1; i <= $1; i++)); do
-		booted n$i
-		nodes+=("n$i")
-	done
-	cluster_vip "$1"
-	long_lease
-}
-
-# write_unit NAME LINE...: install a service on all nodes. The lines begin in the section [Service].
-write_unit()
-{
-	local node
-	for node in "${nodes[@]}"; do
-		printf '%s\n' '[Service]' "${@:2}" | on "$node" sh -c "cat >/usr/lib/systemd/system/$1.service; systemctl daemon-reload"
-	done
-}
-
-is_blocked() { on "$1" test -e "/etc/systemd/system/$2.service.d/zz-netssi-service.conf"; }
-is_free() { on "$1" flock /run/netssi/units.lock test ! -e "/etc/systemd/system/$2.service.d/zz-netssi-service.conf"; }
-# is_proxy NODE UNIT: succeed if the unit is active without a process.
-is_proxy() { [ "$(on "$1" systemctl show -P SubState "$2")" = exited ]; }
-node_of() { get n1 services ".[] | select(.service == \"$1\").nodes[0]"; }
-
-# remove_service SERVICE [UNIT]
-remove_service()
-{
-	local node
-	on n1 netctl service del "$1" >/dev/null
-	for node in "${nodes[@]}"; do
-		wait_for "$node unblocks ${2:-$1}" 10 is_free "$node" "${2:-$1}"
+		booted "n$i"
 	done
 }

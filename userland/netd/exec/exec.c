@@ -9,10 +9,13 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
+#define RETRIES 5
+#define RETRY_MS 200
 #define CHECK_MS 5000
 
 /* ---- the user's node ---- */
@@ -24,6 +27,7 @@ struct fan_out {
 	struct opening {
 		struct fan_out *all;
 		uint32_t node;
+		int retries;
 		char name[NODES_NAME_SIZE];
 	} nodes[];
 };
@@ -64,13 +68,20 @@ static void on_opened(void *arg, int status, int fd)
 	report(o, NULL);
 }
 
-/* A refused stream carries no reason, so the node is asked first. */
+static void check_node(void *arg);
+
+/*
+ * A refused stream carries no reason, so the node is asked first. The first request to a node that has restarted may go
+ * to a connection from before, and is then repeated.
+ */
 static void on_checked(void *arg, int status, json_t *answer)
 {
 	struct opening *o = arg;
 	json_t *hello;
 
-	if (status < 0) {
+	if (status == -EHOSTDOWN && o->retries++ < RETRIES) {
+		deferred_call_schedule(o->all->netd->loop, RETRY_MS, check_node, o);
+	} else if (status < 0) {
 		report_unreachable(o, status);
 	} else if (!json_is_true(json_object_get(answer, "allowed"))) {
 		report(o, "the node's netd.conf has exec = no");
@@ -81,10 +92,17 @@ static void on_checked(void *arg, int status, json_t *answer)
 	}
 }
 
+static void check_node(void *arg)
+{
+	struct opening *o = arg;
+	json_auto_t *request = json_object();
+
+	peer_call(o->all->netd->peers, o->node, "exec-check", request, CHECK_MS, on_checked, o);
+}
+
 static void open_node(struct opening *o, const char *name)
 {
 	struct netd *n = o->all->netd;
-	json_t *request = json_object();
 
 	snprintf(o->name, sizeof(o->name), "%s", name);
 	o->node = member_find_node(n->member, name);
@@ -93,8 +111,7 @@ static void open_node(struct opening *o, const char *name)
 	else if (o->node != member_own_number(n->member) && !member_node_is_alive(n->member, o->node))
 		report(o, "the node is not up");
 	else
-		peer_call(n->peers, o->node, "exec-check", request, CHECK_MS, on_checked, o);
-	json_decref(request);
+		check_node(o);
 }
 
 static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
